@@ -19,6 +19,7 @@ export interface Clock {
 // talking to each other meanwhile.
 const { setTimeout, clearTimeout, setImmediate } = timers
 const { hrtime } = process
+const nextTick = process.nextTick.bind(process)
 
 /** The process's monotonic clock. Its timers do not keep the process alive. */
 export const systemClock: Clock = {
@@ -44,6 +45,9 @@ export function untilNextRound (clock: Clock): Promise<void> {
 
 /** Runs a task when the present one has ended, before anything else. */
 export const rightAfter: (task: () => void) => void = queueMicrotask
+
+/** Called from a promise's callback, runs a task when no such callback is left: promises that settle together reach their ends one after the other, and {@link rightAfter} would come between two. */
+export const afterPromises: (task: () => void) => void = nextTick
 
 /** Resolves `ms` milliseconds from now. */
 export function pause (clock: Clock, ms: number): Promise<void> {

@@ -169,7 +169,7 @@ export class Waiting<T> {
     })
   }
 
-  begin (result: Promise<T>): void {
+  begin (result: T | Promise<T>): void {
     this.#result.resolve(result)
   }
 

@@ -150,7 +150,8 @@ export class LocalLoader<V> {
       const context = new Context(run, said, previous)
       const value = await this.#settle([key], run, () => make(context), callers).catch(this.#asLoadError(key))
       if (value === undefined && source !== undefined) warnOfForgottenReturn(this.#init.group, source)
-      const loaded = await this.#encode(key, value, said, run)
+      if (this.#breather.isDue) await this.#breather.breath()
+      const loaded = this.#encode(key, value, said, run)
       ended()
       return loaded
     } catch (err) {
@@ -243,7 +244,8 @@ export class LocalLoader<V> {
         try {
           const value = valueOf(key, i)
           if (isError(value)) throw new LoadError({ group: this.#init.group, key, cause: value })
-          waiting.begin(Promise.resolve(await this.#encode(key, value, said.get(key) ?? {}, run)))
+          if (this.#breather.isDue) await this.#breather.breath()
+          waiting.begin(this.#encode(key, value, said.get(key) ?? {}, run))
           brought++
         } catch (err) {
           failure = err
@@ -287,9 +289,9 @@ export class LocalLoader<V> {
     }
   }
 
-  async #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun): Promise<Loaded> {
+  /** To be called when the {@link Breather} has room. */
+  #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun): Loaded {
     const { group, encoder, settings, random, clock } = this.#init
-    if (this.#breather.isDue) await this.#breather.breath()
     const bytes = this.#breather.work(() => {
       // nobody wants it any more
       if (run.abortedWith !== undefined) throw new LoadError({ group, key, cause: run.abortedWith })

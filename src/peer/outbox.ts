@@ -1,6 +1,6 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
-import { nextRound, rightAfter } from '../clock.js'
+import { afterPromises, nextRound, rightAfter } from '../clock.js'
 import { ConnectionLostError } from '../errors.js'
 import { FrameWriter } from '../wire/frame-writer.js'
 import type { Clock, Timer } from '../clock.js'
@@ -77,16 +77,24 @@ export class Outbox {
   /** To be called after each frame written: sends when this tick's work is done, or when `most` frames wait. */
   flushSoon (most = Infinity): void {
     if (this.#isBlocked) return
-    if (++this.#written >= most) {
-      this.flush()
-      return
-    }
+    if (++this.#written >= most) this.flush()
+    else this.#schedule(rightAfter)
+  }
+
+  /** As {@link flushSoon}, for a frame that a promise has brought. One load of many keys settles many promises, and their answers leave in one send. */
+  flushSettled (): void {
+    if (!this.#isBlocked) this.#schedule(afterPromises)
+  }
+
+  #schedule (later: (task: () => void) => void): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    rightAfter(() => {
-      this.#isScheduled = false
-      this.flush()
-    })
+    later(this.#flushScheduled)
+  }
+
+  readonly #flushScheduled = (): void => {
+    this.#isScheduled = false
+    this.flush()
   }
 
   /** Sends what was written, unless the stream has to drain first. */

@@ -209,14 +209,14 @@ export class Responder {
 const REFUSED_BYTES = 4_096
 
 export class Replies {
-  readonly #outbox: Pick<Outbox, 'frames' | 'flushSoon'>
+  readonly #outbox: Pick<Outbox, 'frames' | 'flushSettled'>
   readonly #account: Pick<Account, 'spend' | 'checkLong'>
   readonly #minor: Minor
   readonly #checkSize: (bytes: number) => void
   #isClosed = false
 
   /** @param account - what the peer has under way on all its streams @param minor - what it understands */
-  constructor (outbox: Pick<Outbox, 'frames' | 'flushSoon'>, account: Pick<Account, 'spend' | 'checkLong'>, minor: Minor, checkSize = (_bytes: number): void => {}) {
+  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, account: Pick<Account, 'spend' | 'checkLong'>, minor: Minor, checkSize = (_bytes: number): void => {}) {
     this.#checkSize = checkSize
     this.#minor = minor
     this.#outbox = outbox
@@ -247,7 +247,7 @@ export class Replies {
       lane?.leave(bytes)
       if (this.#isClosed) return
       onAnswered?.()
-      this.#outbox.flushSoon()
+      this.#outbox.flushSettled()
     })
   }
 

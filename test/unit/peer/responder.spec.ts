@@ -50,6 +50,21 @@ describe('the answering end of a stream', () => {
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.value, 3], [FrameType.miss, 1]])
   })
 
+  it('sends the answers of one load together, though their promises settle one after the other', async () => {
+    const load = Promise.withResolvers<void>()
+    let last = load.promise
+    const { stream } = start({
+      get: (_peer, _group, key) => {
+        last = last.then().then()
+        return last.then(() => valueOf(key))
+      }
+    })
+    stream.receive(Buffer.concat([1, 2, 3, 4].map(id => get(id))))
+    load.resolve()
+    await settled()
+    expect([stream.frames.length, stream.sends.length]).to.deep.equal([4, 1])
+  })
+
   it('answers the keys of one frame each on its own, those in memory at once and in order', async () => {
     const slow = Promise.withResolvers<Value | undefined>()
     const { stream } = start({ get: (_peer, _group, key) => key === 'slow' ? slow.promise : valueOf(key) })
@@ -256,7 +271,7 @@ describe('the answering end of a stream', () => {
 describe('replies', () => {
   it('are written to a stream that is open, and to none that has ended: nobody would ever take them', () => {
     const frames = new FrameWriter()
-    const replies = new Replies({ frames, flushSoon: () => {} }, { spend: () => {}, checkLong: () => {} }, 1)
+    const replies = new Replies({ frames, flushSettled: () => {} }, { spend: () => {}, checkLong: () => {} }, 1)
     replies.fail(1, new Error('failed'))
     const written = frames.byteLength
     expect(written).to.be.greaterThan(0)
