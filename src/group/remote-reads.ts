@@ -67,9 +67,11 @@ export class RemoteReads<V> {
     const before = changes()
     const values = await peers.network.peer(owner).call(GET_MANY, { group: name, keys })
     if (values.count !== keys.length || values.format !== encoder.format) return undefined
+    // 1. the ring changes; 2. the former owner is asked, and has not heard of that; 3. the new owner removes the value, and waits for no lease of the former one
+    const isOwners = (key: string): boolean => !peers.hasChanged || peers.owner(key) === owner
     return {
       next: () => values.next(),
-      take: key => this.#found(key, values, hot !== false && before === changes() && values.mayKeep && (hot.promote === 'always' || values.isPopular))
+      take: key => this.#found(key, values, hot !== false && before === changes() && values.mayKeep && (hot.promote === 'always' || values.isPopular) && isOwners(key))
     }
   }
 
