@@ -277,7 +277,7 @@ export async function handOver ({ membership, core: { succession, replicator }, 
   const end = clock.now() + limits.timeout
   const heir = await within(clock, LEAVE_TIMEOUT, succession.findHeir(), () => undefined)
   if (heir !== undefined && limits.timeout > 0) await replicator.bequeath(heir, { ...limits, timeout: HEIR_SHARE * limits.timeout })
-  await within(clock, LEAVE_TIMEOUT, succession.handOn(heir), () => {})
+  await succession.handOn(heir)
   if (limits.timeout === 0 || !replicator.hasSomething) return
   await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
   membership.withdraw()

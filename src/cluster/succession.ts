@@ -7,10 +7,12 @@
 //
 // Then the newcomer owns what that member did, and no other key changes its owner. If nobody stops for a while, or one dies, the newcomer has a place of its own.
 
+import { within } from '../clock.js'
+import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../constants.js'
 import { ESTABLISHED, HEIR, SUCCEED } from '../wire/messages.js'
 import type { Clock, Timer } from '../clock.js'
 import type { MemberRecord } from '../membership/member-record.js'
-import type { Others } from '../peer/port.js'
+import type { Network } from '../peer/network.js'
 import type { ClusterAge, Message } from '../wire/messages.js'
 import type { View } from './view.js'
 import type { Logger } from '@libp2p/interface'
@@ -23,7 +25,7 @@ export interface SuccessionInit {
   /** This node may have another place than its own: nobody gave it a name. */
   isFlexible: boolean
   view: Pick<View, 'has' | 'holder' | 'members' | 'hasKeepers'>
-  network: Pick<Others, 'peer'>
+  network: Pick<Network, 'peer'>
   /** Resolves when the other members know that this node has a place. */
   take: (place: Place) => Promise<void>
   clock: Clock
@@ -36,6 +38,12 @@ const TOGETHER = 10_000
 const PATIENCE = 60_000
 /** A member that has named its heir is off the ring by then. */
 const HANDED_ON = 5_000
+/**
+ * For the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy processes stand still for half a second and more, and without that answer
+ * all members would move their values twice.
+ */
+const DECIDING_TIMEOUT = MAX_STANDSTILL
+/** For each of several members without a place: some may be frozen, as serverless functions are. */
 const ANSWER_TIMEOUT = 500
 /** Members without a place that are asked to take one: there may be many that only ask, and never have any. */
 const MOST_ASKED = 32
@@ -100,7 +108,7 @@ export class Succession {
     const { network, log, self, take } = this.#init
     const age = this.isEstablished
       ? 'new'
-      : await network.peer(id).call(ESTABLISHED, self.app ?? '', { timeout: ANSWER_TIMEOUT }).catch((err: unknown) => {
+      : await network.peer(id).call(ESTABLISHED, self.app ?? '', { timeout: DECIDING_TIMEOUT }).catch((err: unknown) => {
         log('%s does not say for how long it has been there - %e', id, err)
         return 'new'
       })
@@ -161,7 +169,9 @@ export class Succession {
 
   /** Resolves when another member has this node's place, or nobody waits for any; never rejects. @param heir - see {@link findHeir} */
   async handOn (heir: string | undefined): Promise<void> {
-    await this.#first(SUCCEED, this.#place, heir === undefined ? this.#waiting : [heir])
+    const { clock, network } = this.#init
+    if (heir === undefined) await within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#place, this.#waiting), () => {})
+    else await this.#first(SUCCEED, this.#place, [heir], network.peer(heir).isSilent ? ANSWER_TIMEOUT : DECIDING_TIMEOUT)
   }
 
   get #waiting (): string[] {
@@ -171,11 +181,11 @@ export class Succession {
   }
 
   /** The first of some members that says yes. */
-  async #first<Q> (message: Message<Q, boolean>, question: Q, ids: readonly string[]): Promise<string | undefined> {
+  async #first<Q> (message: Message<Q, boolean>, question: Q, ids: readonly string[], timeout = ids.length === 1 ? LEAVE_TIMEOUT : ANSWER_TIMEOUT): Promise<string | undefined> {
     const { network, log } = this.#init
     for (const id of ids) {
       try {
-        if (await network.peer(id).call(message, question, { timeout: ANSWER_TIMEOUT })) return id
+        if (await network.peer(id).call(message, question, { timeout })) return id
       } catch (err) {
         log('%s does not say whether it takes the place of this node - %e', id, err)
       }

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { pause, within } from '../../../src/clock.js'
 import { Succession } from '../../../src/cluster/succession.js'
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { FakeClock, settled } from '../../support/fake-clock.js'
@@ -9,7 +10,7 @@ import type { Place, SuccessionInit } from '../../../src/cluster/succession.js'
 import type { View } from '../../../src/cluster/view.js'
 import type { ClusterAge } from '../../../src/wire/messages.js'
 
-interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: Place[] }
+interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: Place[], peers: { standstill: number } }
 
 /** Of a member that nobody has named. */
 const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => record(id, { name: id, app: 'shop', ...rest })
@@ -19,7 +20,14 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
   const clock = new FakeClock()
   const view = viewOf(A)
   const taken: Place[] = []
-  const peer = (id: string): object => ({ call: async ({ name }: { name: string }) => name === 'established' ? age(id) : answer(name) })
+  /** Milliseconds until they answer. */
+  const peers = { standstill: 0 }
+  const peer = (id: string): object => ({
+    call: async ({ name }: { name: string }, _question: unknown, { timeout }: { timeout: number }) => {
+      if (peers.standstill > 0) await within(clock, timeout, pause(clock, peers.standstill), () => { throw new Error('too late') })
+      return name === 'established' ? age(id) : answer(name)
+    }
+  })
   const succession = new Succession({
     self: unnamed(A),
     isFlexible,
@@ -33,7 +41,7 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
     log: fakeLog()
   })
   succession.start()
-  return { succession, clock, view, taken }
+  return { succession, clock, view, taken, peers }
 }
 
 const OWN = { name: A, weight: 1 }
@@ -169,6 +177,28 @@ describe('the place of a process that has just started', () => {
     succession.membersChanged('leave')
     expect(succession.inheritsFrom(B)).to.equal(false)
     expect([succession.inherit(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)]).to.deep.equal([true, true, { name: C, weight: 1 }])
+  })
+
+  it('is waited for though the member that is asked stands still for a while, as busy ones do in a deploy', async () => {
+    const { succession, clock, taken, peers } = start(() => true)
+    peers.standstill = 1_500
+    const met = succession.meet(B)
+    await clock.advance(peers.standstill)
+    await met
+    expect(taken).to.deep.equal([NONE])
+  })
+
+  it('is handed on though the newcomer stands still for a while', async () => {
+    const asked: string[] = []
+    const { succession, view, clock, peers } = start(question => asked.push(question) > 0)
+    await clock.advance(10_000)
+    expect(succession.isEstablished).to.equal(true)
+    view.put(unnamed(B, { weight: 0 }))
+    peers.standstill = 900
+    const handed = succession.findHeir().then(heir => succession.handOn(heir))
+    await clock.advance(2 * peers.standstill)
+    await handed
+    expect(asked).to.deep.equal(['heir', 'succeed'])
   })
 
   it('is offered to those without one, until one is to have it, and then takes it', async () => {
