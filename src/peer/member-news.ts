@@ -2,8 +2,6 @@
 //
 // News travel by gossipsub: one topic per cluster, each message one member record.
 
-import { fromString } from 'uint8arrays/from-string'
-import { toString } from 'uint8arrays/to-string'
 import * as lp from 'it-length-prefixed'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { watchForgeries } from '../libp2p/gossipsub.js'
@@ -77,18 +75,22 @@ export function newsTopicOf (cluster: string): string {
 
 /** Without its groups where it would be too long with them: the member is taken to have each then. */
 export function encodeRecord (record: MemberRecord): Uint8Array {
-  const bytes = fromString(JSON.stringify(record))
-  return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined ? fromString(JSON.stringify({ ...record, groups: undefined })) : bytes
+  const bytes = Buffer.from(JSON.stringify(record))
+  return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined ? Buffer.from(JSON.stringify({ ...record, groups: undefined })) : bytes
 }
+
+const UTF8 = new TextDecoder()
+/** A record that is written anew is at most so many times as long as it came: a byte that is no UTF-8 becomes three, and `1e15` sixteen digits. */
+const MOST_GROWTH = 4
 
 /** @returns undefined for bytes that are no member record */
 export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
   if (bytes.byteLength > MAX_RECORD_BYTES) return undefined
   try {
-    const record = parseRecord(JSON.parse(toString(bytes)))
+    const record = parseRecord(JSON.parse(UTF8.decode(bytes)))
     if (record === undefined || !isPeerIdText(record.id)) return undefined
     // it is passed on, and written by us it may be longer than it came
-    return encodeRecord(record).byteLength > MAX_RECORD_BYTES ? undefined : record
+    return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES ? undefined : record
   } catch {
     return undefined
   }
