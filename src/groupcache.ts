@@ -486,6 +486,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const others = view.others()
     await this.#cluster.stop()
     if (isKept) await this.#kept?.finish(others, { end: this.#stopBy, maxBytes: this.#handOver.maxBytes })
+    this.#memory.clear()
     for (const group of this.#groups.values()) group.close()
   }
 

@@ -40,6 +40,16 @@ export interface Found {
   add (from: Memory, at: number, length: number, ttl: number, tags: readonly string[], isPopular: boolean): boolean
 }
 
+/** What becomes of values when the ring has changed. */
+export interface Fates {
+  /** Of all under a lease; undefined = that depends on their places. */
+  ofAll (lease: Lease | undefined): Fate | undefined
+  /** Of those at a place of the ring. */
+  at (place: number, lease: Lease | undefined): Fate
+}
+
+/** Values of this member's own are at its heir or not, whoever that is. */
+const ANY_HEIR = ''
 const NO_TAGS: readonly string[] = []
 /** Slots that are looked at in one go. */
 const MOST_LOOKED_AT = 65_536
@@ -166,33 +176,68 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * The ring has changed. All values are looked at in one go, so this is short for those that stay as they are.
+   * The ring has changed. All values are seen to in one go, so this is short for those that stay as they are.
    *
-   * @param fateOf - what becomes of the values at a place of the ring
-   * @param own - told of each guest that is this member's own now; it is not here any more. @default it stays
+   * @param own - told of each guest that is this member's own now; it is not here any more
    */
-  reassign (fateOf: (place: number, lease: Lease | undefined) => Fate, own?: (key: string, entry: Entry<V>, since: number) => void): void {
-    const { lease, reader } = this.#slots
-    for (let slot = 0; slot < this.#index.slots; slot++) {
-      if (!this.#index.has(slot)) continue
-      const before = lease[slot]
-      const fate = fateOf(this.#slots.place[slot] as number, before)
-      if (fate === before || (fate === 'own' && before === undefined)) continue
-      if (fate === 'own' && own !== undefined) {
-        const key = this.#index.key(slot)
-        const since = this.#slots.since[slot] as number
-        const entry = this.take(key)
-        if (entry !== undefined) own(key, entry, since)
-      } else if (fate === 'gone') {
-        this.delete(this.#index.key(slot))
-      } else {
-        const after = fate === 'own' ? undefined : fate
-        this.#guests += Number(after !== undefined) - Number(before !== undefined)
-        put(lease, slot, after)
-        const shared = reader[slot]
-        if (shared !== undefined) shared.lease = after
-      }
+  reassign (fates: Fates, own: (key: string, entry: Entry<V>, since: number) => void): void {
+    const inherited: string[] = []
+    for (const { lease, fate, slots } of this.#changes(fates)) {
+      if (typeof fate === 'object') {
+        this.#putUnder(fate, slots)
+        if (lease === undefined) this.#guests += slots.length
+      } else if (fate === 'gone') for (const slot of slots) this.delete(this.#index.key(slot))
+      else for (const slot of slots) inherited.push(this.#index.key(slot))
     }
+    // by their keys: `own` may evict entries, and fill their slots anew
+    for (const key of inherited) {
+      const since = this.sinceOf(key) as number
+      const entry = this.take(key)
+      if (entry !== undefined) own(key, entry, since)
+    }
+  }
+
+  /** The entries that do not stay as they are, in lots that go one way. */
+  #changes (fates: Fates): Array<{ lease: Lease | undefined, fate: Fate, slots: number[] }> {
+    const { place } = this.#slots
+    const leases = new Set(this.#guests === 0 ? [] : this.#slots.lease)
+    if (this.items > this.#guests) leases.add(undefined)
+    else leases.delete(undefined)
+    return [...leases].flatMap(lease => {
+      const stays = lease ?? 'own'
+      const ofAll = fates.ofAll(lease)
+      if (ofAll !== undefined) return ofAll === stays ? [] : { lease, fate: ofAll, slots: this.#slotsUnder(lease) }
+      const lots = new Map<Fate, number[]>()
+      for (const slot of this.#slotsUnder(lease)) {
+        const fate = fates.at(place[slot] as number, lease)
+        if (fate !== stays && lots.get(fate)?.push(slot) === undefined) lots.set(fate, [slot])
+      }
+      return Array.from(lots, ([fate, slots]) => ({ lease, fate, slots }))
+    })
+  }
+
+  #slotsUnder (lease: Lease | undefined): number[] {
+    const { lease: leases, count } = this.#slots
+    const slots: number[] = []
+    // indexOf is quick also where V8 has not optimised this, which runs seldom
+    if (lease !== undefined) for (let slot = leases.indexOf(lease); slot !== -1; slot = leases.indexOf(lease, slot + 1)) slots.push(slot)
+    else for (let slot = 0; slot < count; slot++) if (leases[slot] === undefined && this.#index.has(slot)) slots.push(slot)
+    return slots
+  }
+
+  #putUnder (after: Lease, slots: readonly number[]): void {
+    const { lease, reader } = this.#slots
+    for (const slot of slots) {
+      put(lease, slot, after)
+      const shared = reader[slot]
+      if (shared !== undefined) shared.lease = after
+    }
+  }
+
+  /** Drops all that other members own. */
+  dropGuests (): void {
+    const { lease } = this.#slots
+    for (let slot = 0; this.#guests > 0 && slot < lease.length; slot++) if (lease[slot] !== undefined) this.delete(this.#index.key(slot))
   }
 
   /** All that is here is this member's own now. */
@@ -203,11 +248,9 @@ export class EntryStore<V> implements Home {
     this.#guests = 0
   }
 
-  /** Whether one thing becomes of all that is here when the ring has changed. */
-  areAll (fate: Fate, fateOf: (place: number, lease: Lease | undefined) => Fate): boolean {
-    const { lease, place } = this.#slots
-    for (let slot = 0; slot < this.#index.slots; slot++) if (this.#index.has(slot) && fateOf(place[slot] as number, lease[slot]) !== fate) return false
-    return true
+  /** Whether all that is here are guests that become this member's own, now that the ring has changed. */
+  areAllInherited (fates: Fates): boolean {
+    return this.#changes(fates).reduce((sum, { fate, slots }) => fate === 'own' ? sum + slots.length : sum, 0) === this.items
   }
 
   /** Whether a guest is here that is fresh after `now`. */
@@ -487,17 +530,35 @@ export class EntryStore<V> implements Home {
 
   /** What is in it now and fresh, the entry used last first; what goes meanwhile is left out. @param areGuests - false = only this member's own, true = only others' @param heir - what that member has is left out, unless another one owns it */
   * byUse (now: number, areGuests?: boolean, heir?: string): Generator<{ key: string, cost: number, freshUntil: number }> {
-    const { freshUntil, lease } = this.#slots
-    const slots = this.#slots.byUse().filter(slot => {
-      const guest = lease[slot]
-      return (freshUntil[slot] as number) > now && (areGuests === undefined || (guest !== undefined) === areGuests) && (heir === undefined || !this.#isBequeathed(slot) || (guest !== undefined && guest.peer !== heir))
-    })
-    const serials = new Uint32Array(slots.length)
-    for (let i = 0; i < slots.length; i++) serials[i] = this.serialOf(slots[i] as number)
+    const { slots, serials } = this.#freshByUse(now, areGuests, heir)
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i] as number
       if (this.serialOf(slot) === serials[i]) yield { key: this.#index.key(slot), cost: this.#slots.cost[slot] as number, freshUntil: this.#slots.freshUntil[slot] as number }
     }
+  }
+
+  /** The slots of {@link byUse}, and which entries they hold. A member that stops asks several times, and as a rule its heir has all by then: so they are put in order only if there are any. */
+  #freshByUse (now: number, areGuests?: boolean, heir?: string): { slots: Int32Array, serials: Uint32Array } {
+    const { freshUntil, lease, serial, count } = this.#slots
+    const bequeathed = heir === undefined ? new Uint32Array(0) : this.#bequeathed
+    const isWanted = new Uint8Array(count)
+    let wanted = 0
+    for (let slot = 0; slot < count; slot++) {
+      const guest = slot < lease.length ? lease[slot] : undefined
+      const isAtHeir = slot < bequeathed.length && bequeathed[slot] === (serial[slot] as number) + 1 && (guest === undefined || guest.peer === heir)
+      if (isAtHeir || (freshUntil[slot] as number) <= now || areGuests === (guest === undefined) || !this.#index.has(slot)) continue
+      isWanted[slot] = 1
+      wanted++
+    }
+    const [slots, serials] = [new Int32Array(wanted), new Uint32Array(wanted)]
+    const all = wanted === 0 ? slots : this.#slots.byUse()
+    for (let from = 0, to = 0; to < wanted; from++) {
+      const slot = all[from] as number
+      if (isWanted[slot] === 0) continue
+      slots[to] = slot
+      serials[to++] = serial[slot] as number
+    }
+    return { slots, serials }
   }
 
   keysTagged (tag: string): string[] {
@@ -508,9 +569,8 @@ export class EntryStore<V> implements Home {
 
   /** All of this member's own that is fresh, and that it has not, to be sent many at a time. */
   estate (now: number): Estate {
-    const { freshUntil, lease, serial } = this.#slots
-    const slots = this.#slots.byUse().filter(slot => (freshUntil[slot] as number) > now && lease[slot] === undefined && !this.#isBequeathed(slot))
-    return new Estate(this, slots, Uint32Array.from(slots, slot => serial[slot] as number))
+    const { slots, serials } = this.#freshByUse(now, false, ANY_HEIR)
+    return new Estate(this, slots, serials)
   }
 
   /** The heir has an entry. @returns what it takes here; 0 = the heir had it, or it is gone */

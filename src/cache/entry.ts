@@ -32,6 +32,8 @@ export class Entry<V> {
   #decodedBytes: number | undefined
   /** Of those that cannot be shared, one that was decoded for the reader who comes next. */
   #ahead: { value: V } | undefined
+  /** In place of `#decoded`, where each reader has a top of its own and the top is all there is. */
+  #row: Row<V> | undefined
   /** It holds what can neither be frozen nor take another form. */
   #isMutable = false
   /** Nobody else reads it, and what it is decoded to is not kept. */
@@ -93,9 +95,13 @@ export class Entry<V> {
    * new one for each. Throws what the codec throws.
    */
   value (codec: Codec<V>): V {
-    if (this.#decodedBytes !== undefined) return this.#decoded as V
-    if (this.#ahead !== undefined) return this.#takeAhead(this.#ahead)
-    const { value, size } = decoded(codec, this.bytes, this.#isMutable)
+    if (this.#decodedBytes !== undefined && this.#row === undefined) return this.#decoded as V
+    return this.#ahead === undefined ? this.#share(codec.decode(this.bytes)) : this.#takeAhead(this.#ahead)
+  }
+
+  #share (decoded: V): V {
+    const { value, size } = shareable(decoded, this.#isMutable)
+    this.#row = undefined
     this.#isMutable = size === undefined
     if (size !== undefined) {
       this.#decoded = value
@@ -109,6 +115,8 @@ export class Entry<V> {
   /** As {@link value}, where the top is the reader's own and its parts are shared. Throws what the codec throws. @param isAnySize - else a top that would take long to copy is shared as well */
   valueWithOwnTop (codec: Codec<V>, isAnySize: boolean): V {
     if (this.#isForOne) return decodedForOne(codec, this.bytes, isAnySize)
+    if (!this.isDecoded && this.#ahead === undefined) this.readAhead(codec, 'own top')
+    if (this.#row !== undefined) return this.#row.copy()
     const value = this.value(codec)
     if (typeof value !== 'object' || value === null) return value
     // a value that holds what cannot be frozen is this reader's alone, but its top is frozen all the same
@@ -121,9 +129,15 @@ export class Entry<V> {
     return this.#ahead === undefined ? codec.decode(new Uint8Array(this.view)) : this.#takeAhead(this.#ahead)
   }
 
-  /** Decodes the value for the reader who comes next. Throws what the codec throws. @param isCopy - that one will ask for a {@link copy} */
-  readAhead (codec: Codec<V>, isCopy: boolean): void {
-    const value = isCopy ? this.copy(codec) : this.value(codec)
+  /** Decodes the value for the reader who comes next. Throws what the codec throws. @param form - what that reader will ask for */
+  readAhead (codec: Codec<V>, form: 'copy' | 'own top' | 'shared'): void {
+    const decoded = form === 'copy' ? this.copy(codec) : codec.decode(this.bytes)
+    if (form === 'own top' && isRow(decoded)) {
+      this.#row = new Row(decoded)
+      this.#decodedBytes = decodedCost(this.#row.size)
+      return
+    }
+    const value = form === 'copy' ? decoded : this.#share(decoded)
     if (!this.isDecoded) this.#ahead = { value }
   }
 
@@ -134,7 +148,7 @@ export class Entry<V> {
 
   /** Lets go of the decoded value: the next reader has it decoded anew. */
   dropDecoded (): void {
-    this.#decoded = this.#decodedBytes = undefined
+    this.#decoded = this.#row = this.#decodedBytes = undefined
     if (this.#shared !== this.#bytes) this.#shared = undefined
   }
 
@@ -191,11 +205,7 @@ export class Entry<V> {
  *
  * @param isMutable - as is known of it
  */
-export function decoded<V> (codec: Codec<V>, bytes: Uint8Array, isMutable = false): { value: V, size: number | undefined } {
-  return shareable(codec.decode(bytes), isMutable)
-}
-
-function shareable<V> (value: V, isMutable: boolean): { value: V, size: number | undefined } {
+export function shareable<V> (value: V, isMutable = false): { value: V, size: number | undefined } {
   const size = freeze(value)
   if (size !== undefined || isMutable) return { value, size }
   const shared = shareDates(value) as V
@@ -223,7 +233,7 @@ function topOf (value: object): Top {
 export function decodedForOne<V> (codec: Codec<V>, bytes: Uint8Array, isAnySize = true): V {
   const value = codec.decode(bytes)
   if (isRow(value)) return value
-  const { value: shared } = shareable(value, false)
+  const { value: shared } = shareable(value)
   if (typeof shared !== 'object' || shared === null) return shared
   const top = topOf(shared)
   return isAnySize || top.isLight ? copyOfTop(shared, top.kind) as V : shared
@@ -238,6 +248,33 @@ function isRow (value: unknown): boolean {
     if (++parts > LIGHT_OBJECT || (typeof part === 'object' && part !== null && !(part instanceof Date))) return false
   }
   return true
+}
+
+const NO_NAMES: readonly string[] = []
+
+/** A decoded row that readers get copies of. No reader sees the row itself, so it needs neither freezing nor getters for its Dates, which take ten times as long as to decode it. */
+class Row<V> {
+  /** As {@link freeze} measures it. */
+  readonly size: number
+  readonly #parts: Record<string, unknown>
+  /** The names of its Dates. */
+  readonly #dates = NO_NAMES
+
+  constructor (value: V) {
+    const parts = this.#parts = value as Record<string, unknown>
+    this.size = 2 * OBJECT_BYTES
+    for (const name in parts) {
+      const part = parts[name]
+      if (part instanceof Date) this.#dates = [...this.#dates, name]
+      this.size += SLOT_BYTES + name.length + (part instanceof Date ? DATE_BYTES : walk(part, undefined) ?? 0)
+    }
+  }
+
+  copy (): V {
+    const copy = { ...this.#parts }
+    for (const name of this.#dates) copy[name] = new Date((copy[name] as Date).getTime())
+    return copy as V
+  }
 }
 
 /** The top of a decoded value, for one reader. Dates in it are the reader's own as well. */
@@ -325,6 +362,7 @@ const OBJECT_BYTES = 56
 const SLOT_BYTES = 8
 /** A number that is no small integer has a place of its own. */
 const NUMBER_BYTES = 16
+const DATE_BYTES = 112
 /** Of a typed array and its buffer. */
 const VIEW_BYTES = 200
 /** Names of properties that hold Dates. Beyond that, an object is no row but a table by some key. */

@@ -11,11 +11,11 @@
 import { MAX_STAND_INS, STAND_IN_TTL } from '../constants.js'
 import { Arena } from './arena.js'
 import { EntryStore, ownBytes } from './entry-store.js'
-import { Entry, decoded, decodedForOne } from './entry.js'
+import { Entry, decodedForOne, shareable } from './entry.js'
 import { HeirLease, MovedLease } from './lease.js'
 import type { Clock } from '../clock.js'
 import type { Estate } from './estate.js'
-import type { Found } from './entry-store.js'
+import type { Fates, Found } from './entry-store.js'
 import type { Codec, StaleFor } from '../interface/group.js'
 import type { NodeMemory, Tenant } from './node-memory.js'
 import type { Bond, Fate, Lease, Ring } from './lease.js'
@@ -72,21 +72,22 @@ export class GroupMemory<V> implements Tenant {
   readonly #clock: Clock
   #maxBytes = 0
   #hotTtl = 0
+  #mostHot = 0
   #codec: Codec<V>
   #isCloned = false
   #ownTops: 'none' | 'light' | 'all' = 'none'
   #staleTimes: StaleTimes<V>
   readonly #node: NodeMemory | undefined
   readonly #time: { uses: number }
-  readonly #arena: Arena
-  #main: EntryStore<V>
+  #arena: Arena
+  #main!: EntryStore<V>
   /** Becomes main as it is: to move its values one by one would hold everybody up. */
-  #heirlooms: EntryStore<V>
+  #heirlooms!: EntryStore<V>
   #hot: EntryStore<V> | undefined
   /** Kept even without a hot cache: if each get of a dead owner's key loaded, its successor would be overrun. */
-  readonly #standIns: EntryStore<V>
-  readonly #seconds: EntryStore<V>
-  readonly #handedOver: EntryStore<V>
+  #standIns!: EntryStore<V>
+  #seconds!: EntryStore<V>
+  #handedOver!: EntryStore<V>
   /** All of these, main last. */
   #stores: ReadonlyArray<EntryStore<V>> = []
   #keepsSeconds = false
@@ -95,17 +96,34 @@ export class GroupMemory<V> implements Tenant {
   /** Milliseconds that a load takes here. */
   #usual = 0
   #loads = 0
-  readonly #onOwned: ((key: string) => void) | undefined
+  readonly #onOwned: GroupMemoryInit<V>['onOwned']
+  readonly #onDropped: GroupMemoryInit<V>['onDropped']
 
   constructor (init: GroupMemoryInit<V>) {
-    const { clock, maxBytes, codec, node, onOwned } = init
+    const { clock, maxBytes, codec, node, onOwned, onDropped } = init
     this.#onOwned = onOwned
+    this.#onDropped = onDropped
     this.#clock = clock
     this.#node = node
     this.#codec = codec
     this.#staleTimes = new StaleTimes(init)
     this.#arena = node?.arena ?? new Arena(maxBytes)
     this.#time = node ?? { uses: 0 }
+    this.#makeStores()
+    this.configure(init)
+    node?.add(this)
+  }
+
+  /** See {@link Tenant.beginAnew}. */
+  beginAnew (arena: Arena): void {
+    this.#arena = arena
+    this.#fates = new Map()
+    this.#makeStores()
+    if (this.#hot !== undefined) this.#hot = this.#makeHot()
+    this.#listStores()
+  }
+
+  #makeStores (): void {
     const shared = { arena: this.#arena, time: this.#time }
     const own = (): EntryStore<V> => new EntryStore({
       ...shared,
@@ -113,7 +131,7 @@ export class GroupMemory<V> implements Tenant {
       usableFor: () => this.#staleTimes.most,
       onEvict: (key, freshUntil) => {
         this.evictions++
-        init.onDropped?.(key, freshUntil)
+        this.#onDropped?.(key, freshUntil)
       }
     })
     this.#main = own()
@@ -121,8 +139,10 @@ export class GroupMemory<V> implements Tenant {
     this.#standIns = new EntryStore({ ...shared, maxItems: MAX_STAND_INS, onEvict: () => { this.evictions++ } })
     this.#seconds = new EntryStore({ ...shared, onEvict: () => {} })
     this.#handedOver = new EntryStore({ ...shared, onEvict: () => {} })
-    this.configure(init)
-    node?.add(this)
+  }
+
+  #makeHot (): EntryStore<V> {
+    return new EntryStore({ arena: this.#arena, time: this.#time, maxItems: this.#mostHot, onEvict: () => { this.evictions++ } })
   }
 
   /** Other settings hold from now on. What this member owns stays, copies go. */
@@ -137,7 +157,8 @@ export class GroupMemory<V> implements Tenant {
     this.#staleTimes = new StaleTimes(init)
     this.#hotTtl = hot === false ? 0 : hot.ttl
     this.#hot?.clear()
-    this.#hot = hot === false ? undefined : new EntryStore({ arena: this.#arena, time: this.#time, maxItems: hot.maxItems, onEvict: () => { this.evictions++ } })
+    this.#mostHot = hot === false ? 0 : hot.maxItems
+    this.#hot = hot === false ? undefined : this.#makeHot()
     this.#listStores()
     this.#makeRoom(0)
   }
@@ -229,7 +250,7 @@ export class GroupMemory<V> implements Tenant {
   /** What comes of a value that is not stored. Throws what the codec throws. */
   decodeOnce (bytes: Uint8Array): V {
     if (this.#isCloned) return this.#codec.decode(new Uint8Array(bytes))
-    return this.#ownTops === 'none' ? decoded(this.#codec, bytes).value : decodedForOne(this.#codec, bytes)
+    return this.#ownTops === 'none' ? shareable(this.#codec.decode(bytes)).value : decodedForOne(this.#codec, bytes)
   }
 
   /** An old value of this member's own that may be served while it is loaded anew. */
@@ -309,7 +330,7 @@ export class GroupMemory<V> implements Tenant {
 
   /** Decodes what has come for the reader who waits for it. Throws what the codec throws. */
   readAhead (entry: Entry<V>): void {
-    entry.readAhead(this.#codec, this.#isCloned)
+    entry.readAhead(this.#codec, this.#isCloned ? 'copy' : this.#ownTops === 'none' ? 'shared' : 'own top')
   }
 
   /** The decoded value of an entry. What it takes is counted for as long as it is kept. Throws what the codec throws. */
@@ -518,8 +539,7 @@ export class GroupMemory<V> implements Tenant {
     const now = this.#clock.now()
     // of all that are under one lease and go the same way
     const fates = new Map<Lease | undefined, Map<string | undefined, Fate>>()
-    const fateOf = (place: number, lease: Lease | undefined): Fate => {
-      const owner = ring.ownerAt(place)
+    const fateOf = (owner: string | undefined, lease: Lease | undefined): Fate => {
       let ofLease = fates.get(lease)
       if (ofLease === undefined) fates.set(lease, ofLease = new Map<string | undefined, Fate>())
       let fate = ofLease.get(owner)
@@ -530,11 +550,21 @@ export class GroupMemory<V> implements Tenant {
       return fate
     }
     this.#fates = fates
-    this.#inherit(fateOf)
+    const byPlace: Fates = { ofAll: () => undefined, at: (place, lease) => fateOf(ring.ownerAt(place), lease) }
+    // copies are kept only from the owner of their keys, and values become this member's own only by the ring: so their leases say whose they were
+    const byOwner: Fates = {
+      ...byPlace,
+      ofAll: lease => {
+        const heir = lease instanceof MovedLease ? undefined : ring.heirs.get(lease?.peer ?? ring.self)
+        return heir === undefined ? undefined : fateOf(heir, lease)
+      }
+    }
+    let hasInherited = this.#inherit(byPlace)
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
-      store.reassign(fateOf, (key, entry, since) => {
+      store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace, (key, entry, since) => {
         if (now >= entry.freshUntil) return
+        hasInherited = true
         entry.lease = undefined
         this.#store(this.#main, key, entry, since)
         this.#onOwned?.(key)
@@ -542,14 +572,15 @@ export class GroupMemory<V> implements Tenant {
     }
   }
 
-  /** This member may have the place now of one that has brought it all that it had. */
-  #inherit (fateOf: (place: number, lease: Lease | undefined) => Fate): void {
+  /** This member may have the place now of one that has brought it all that it had. @returns whether these values are its own now */
+  #inherit (fates: Fates): boolean {
     const main = this.#heirlooms
-    if (main.items === 0 || this.#main.items > 0 || !main.areAll('own', fateOf)) return
+    if (main.items === 0 || this.#main.items > 0 || !main.areAllInherited(fates)) return false
     main.own()
     this.#heirlooms = this.#main
     this.#main = main
     this.#listStores()
+    return true
   }
 
   /** This member has got in touch with a new owner: what it has of that one's values may be answered with as long as it lasts. */
@@ -562,7 +593,7 @@ export class GroupMemory<V> implements Tenant {
   endTakeOver (isSecond: (key: string) => boolean): void {
     this.#handedOver.clear()
     this.#fates = new Map()
-    if (this.#main.guests > 0) this.#main.reassign((_key, lease) => lease === undefined ? 'own' : 'gone')
+    this.#main.dropGuests()
     for (const key of this.#seconds.keys()) if (!isSecond(key)) this.#seconds.delete(key)
   }
 

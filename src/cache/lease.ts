@@ -58,7 +58,6 @@ export class Lease {
   end (): void {
     this.#promisedUntil = this.toldUntil
     this.until = -Infinity
-    this.neededUntil = 0
   }
 
   /** What becomes of the values under it whose key `owner` owns now. To be called at every change of the ring. */
@@ -183,6 +182,8 @@ export interface Ring {
   readonly members: readonly string[]
   /** @param place - of keys on the ring: their hash32 */
   ownerAt (place: number): string | undefined
+  /** By member, who owns all keys now that it owned since values were last reassigned. Missing = its keys may have gone different ways. */
+  readonly heirs: ReadonlyMap<string, string>
   /** Contact of this member with another one, while it lasts. */
   lease (id: string): Lease | undefined
   /** Whether a process is no member any more, be it by its own word or because it is dead. One that the user has removed may live on. */
@@ -197,6 +198,9 @@ const MAX_EARLIER = 4
 /**
  * What copies are kept under whose keys went to another owner. Two members can remove them now: the new owner, and the former one, which may not have heard of the change. So there has to
  * be contact with both, and with the new owner alone once the former one has left.
+ *
+ * That holds for an owner that was killed, too, though contact with it has ended before the ring changes: 1. the owner dies; 2. it is off the ring while it would still have had to wait
+ * for this member, so it has finished no removal without a word; 3. the new owner tells this member of the next ones. Else each member would ask for all its hot keys of that owner at once.
  */
 class HandedLease extends Lease {
   readonly #ring: Ring
@@ -205,11 +209,21 @@ class HandedLease extends Lease {
 
   /** @param earlier - what the copies were kept under until now @returns nothing where they may be removed without a word to this member */
   static to (owner: string | undefined, earlier: Lease, ring: Ring, now: number): Lease | undefined {
-    if (owner === undefined || !earlier.isRunning(now)) return undefined
-    const lease = new HandedLease(owner, earlier instanceof HandedLease ? earlier.#all : [earlier], ring, now)
+    if (owner === undefined) return undefined
+    const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
+    const isOrphan = !earlier.isRunning(now)
+    // a copy says neither how old its value is nor how long it may live, so the new owner loads its own
+    if (isOrphan && (owner === ring.self || !HandedLease.#outlives(earlier, before, ring, now))) return undefined
+    const lease = new HandedLease(owner, isOrphan ? before.filter(lease => lease.isRunning(now)) : before, ring, now)
     if (lease.#earlier.length > MAX_EARLIER) return undefined
     lease.need(earlier.neededUntil)
     return lease
+  }
+
+  /** Whether copies are cut off by nothing but the loss of their owner. @param all - contacts with the members that may have removed them */
+  static #outlives (earlier: Lease, all: readonly Lease[], ring: Ring, now: number): boolean {
+    const isInTime = (lease: Lease): boolean => lease.peer === earlier.peer && now < lease.toldUntil
+    return ring.hasLeft(earlier.peer) && all.some(isInTime) && all.every(lease => isInTime(lease) || lease.isRunning(now))
   }
 
   private constructor (owner: string, earlier: readonly Lease[], ring: Ring, now: number) {

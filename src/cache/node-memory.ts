@@ -12,6 +12,8 @@ export interface Tenant {
   nextUse (isNew: boolean): number
   /** Drops that. */
   evictNext (isNew: boolean): void
+  /** Lets go of all that it holds, without freeing it in the arena that it had, and uses this one from now on. */
+  beginAnew (arena: Arena): void
 }
 
 /** Of the memory that the process may take. The rest is for its own work, and for what the garbage collector has not come to. */
@@ -19,7 +21,7 @@ const SHARE = 1 / 4
 
 export class NodeMemory {
   /** Values of all groups lie in the same blocks: forty groups would leave forty times as many half empty. */
-  readonly arena: Arena
+  arena: Arena
   /** Counts up with each value that is stored: a clock that costs a hit nothing. */
   uses = 0
   readonly #tenants = new Set<Tenant>()
@@ -55,6 +57,12 @@ export class NodeMemory {
     if (bytes === 0) this.#reserved.delete(group)
     else this.#reserved.set(group, bytes)
     this.arena.resize(this.maxBytes)
+  }
+
+  /** Empties all groups at once. To free their values one by one would hold up the end of the process: a second for a million. */
+  clear (): void {
+    this.arena = new Arena(this.maxBytes)
+    for (const tenant of this.#tenants) tenant.beginAnew(this.arena)
   }
 
   add (tenant: Tenant): void {

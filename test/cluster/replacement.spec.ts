@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/clock.js'
 import { bootstrap } from '../../src/index.js'
+import { createFakeOrigin, createTestCluster } from '../../src/testing/index.js'
 import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
@@ -78,5 +79,22 @@ describe('a node that starts before another one stops', function () {
     expect(owners()).to.deep.equal(before.map(name => name === second.name ? third.name : name))
     expect(await group.getMany(KEYS)).to.deep.equal(KEYS)
     expect([changes, loads]).to.deep.equal([1, KEYS.length])
+  })
+})
+
+describe('a node that is killed', () => {
+  it('leaves the others their copies of its values, which removals still reach', async () => {
+    const origin = createFakeOrigin({ value: key => `${key} at first` })
+    await using cluster = await createTestCluster(3)
+    const [reader, other] = cluster.group('g', { load: origin.load }) as [Group<string>, Group<string>]
+    const lost = KEYS.filter(key => reader.owner(key).name === cluster.nodes[2]?.name)
+    await reader.getMany(KEYS)
+    await cluster.kill(2)
+    await cluster.settled()
+    const keys = lost.filter(key => !reader.owner(key).self)
+    expect(keys).to.have.length.above(10)
+    expect(keys.map(key => reader.peek(key))).to.deep.equal(keys.map(key => `${key} at first`))
+    await other.removeMany(keys)
+    expect(keys.filter(key => reader.peek(key) !== undefined)).to.deep.equal([])
   })
 })

@@ -262,6 +262,10 @@ export class GroupNode implements Peers {
     return this.owner()
   }
 
+  heirs (): ReadonlyMap<string, string> {
+    return new Map()
+  }
+
   get hasChanged (): boolean {
     return this.former !== undefined
   }

@@ -89,7 +89,7 @@ export function ownerAt (owner: (key: string) => string | undefined): Ring['owne
 
 /** A ring on which this member is `self`. */
 export function ring (owner: (key: string) => string | undefined, lease: (id: string) => Lease | undefined = () => undefined): Ring {
-  return { self: 'self', members: ['self', 'other', 'third'], ownerAt: ownerAt(owner), lease, hasLeft: () => false, isTold: () => undefined }
+  return { self: 'self', members: ['self', 'other', 'third'], ownerAt: ownerAt(owner), heirs: new Map(), lease, hasLeft: () => false, isTold: () => undefined }
 }
 
 export function cost (key: string, size: number): number {

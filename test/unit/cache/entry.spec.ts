@@ -231,3 +231,29 @@ it('a value has a top of its reader\'s own also where it holds what cannot be fr
     }
   }
 })
+
+describe('a row that each reader has a top of', () => {
+  const codec = messagePack<{ name: string, at: Date }>()
+  const ROW = { name: 'chair', at: new Date(5) }
+
+  it('is decoded once, and nothing that a reader does to it or to its Dates reaches the next one', () => {
+    const { codec: counting, decodes } = counted()
+    const entry = new Entry<unknown>(codec.encode(ROW))
+    const plain = entry.cost('k')
+    for (let i = 0; i < 3; i++) {
+      const row = entry.valueWithOwnTop(counting, false) as typeof ROW
+      expect(row).to.deep.equal(ROW)
+      row.name = 'changed'
+      row.at.setTime(6)
+    }
+    expect([decodes(), entry.cost('k') > plain]).to.deep.equal([1, true])
+    entry.dropDecoded()
+    expect(entry.cost('k')).to.equal(plain)
+  })
+
+  it('is frozen for readers that share it after the group was given other settings', () => {
+    const entry = new Entry<typeof ROW>(codec.encode(ROW))
+    entry.valueWithOwnTop(codec, false)
+    expect([entry.value(codec), Object.isFrozen(entry.value(codec))]).to.deep.equal([ROW, true])
+  })
+})

@@ -1,5 +1,9 @@
 import { expect } from 'chai'
+import { GroupMemory } from '../../../src/cache/group-memory.js'
 import { NodeMemory } from '../../../src/cache/node-memory.js'
+import { bytes } from '../../../src/codec/built-in.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { KEEP, content, underLease } from './cache-fixture.js'
 
 const MIB = 1024 * 1024
 
@@ -14,5 +18,20 @@ describe('the memory of all groups of a process', () => {
       memory.reserve('posts')
     }
     expect(memory.maxBytes).to.equal(128 * MIB)
+  })
+
+  it('is emptied at once, leaves readers what they have in hand, and fills again', () => {
+    const node = new NodeMemory(MIB, MIB)
+    const cache = new GroupMemory({ clock: new FakeClock(), node, maxBytes: MIB, codec: bytes(), staleWhileRevalidate: 0, staleIfError: 0, hot: { maxItems: 1, ttl: Infinity } })
+    const fill = (size: number): void => {
+      cache.storeOwned('own', content(size), KEEP)
+      for (const key of ['a', 'b']) cache.storeCopy(key, content(size), underLease())
+    }
+    fill(10)
+    const inHand = cache.owned('own', 0)
+    node.clear()
+    expect([node.bytes, node.arena.bytes, cache.owned('own', 0), cache.copy('b', 0)]).to.deep.equal([0, 0, undefined, undefined])
+    fill(11)
+    expect([inHand?.bytes, cache.owned('own', 0)?.bytes, cache.hotItems]).to.deep.equal([content(10).bytes, content(11).bytes, 1])
   })
 })

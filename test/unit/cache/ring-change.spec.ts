@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { Lease } from '../../../src/cache/lease.js'
+import { Bond, Lease } from '../../../src/cache/lease.js'
 import { LEASE, STAND_IN_TTL } from '../../../src/constants.js'
-import { KEEP, content, cost, hex, ownerAt, ring, start, underLease } from './cache-fixture.js'
+import { KEEP, content, cost, hex, ring, start, underLease } from './cache-fixture.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 
 const others = (): string => 'other'
@@ -95,7 +95,7 @@ describe('when the ring changes, a cache', () => {
       const leases = new Map(['a', 'b'].map(id => [id, new Lease(id, clock.now() + LEASE)]))
       for (const key of Object.keys(owners)) cache.storeCopy(key, content(), { keep: true, lease: leases.get('a') })
       const members = ['self', 'a', 'b', 'c']
-      cache.reassign({ self: 'self', members, ownerAt: ownerAt(key => owners[key]), lease: id => leases.get(id), hasLeft: id => !members.includes(id), isTold: () => undefined })
+      cache.reassign({ ...ring(key => owners[key], id => leases.get(id)), members, hasLeft: id => !members.includes(id) })
       return { clock, leases, members, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
     }
 
@@ -243,5 +243,60 @@ describe('what waits for new owners', () => {
       cache.reassign(ring(() => 'c'))
       expect(hex(movedTo('k')), `${hasContact} ${after}`).to.equal(waits ? value : undefined)
     }
+  })
+})
+
+describe('a change of the ring after which the keys of members have stayed together', () => {
+  const KEYS = ['mine', 'of a', 'of b']
+
+  it('is done without a look at any key, and copies go on under the member that has taken the place of their owner', () => {
+    const { cache, clock, owned, copy } = start()
+    const leases = new Map(['a', 'b', 'heir'].map(id => [id, new Lease(id, clock.now() + LEASE)]))
+    cache.storeOwned('mine', content(), KEEP)
+    for (const id of ['a', 'b']) cache.storeCopy(`of ${id}`, content(), { keep: true, lease: leases.get(id) })
+    cache.reassign({ ...ring(key => { throw new Error(`the owner of ${key} was looked up`) }, id => leases.get(id)), heirs: new Map([['self', 'self'], ['a', 'a'], ['b', 'heir']]) })
+    const served = (): string[] => KEYS.filter(key => (owned(key) ?? copy(key)) !== undefined)
+    expect(served()).to.deep.equal(KEYS)
+    leases.get('heir')?.end()
+    expect(served()).to.deep.equal(['mine', 'of a'])
+  })
+
+  it('finds the owner of each value that this member inherits', () => {
+    for (const isHeir of [false, true]) {
+      const { cache, owned, movedTo } = start({ copies: 2 })
+      const bond = new Bond(new Lease('gone', Infinity))
+      for (const key of ['mine', 'of a']) cache.storeSecond({ key, ...content(), age: 0 }, bond, isHeir)
+      cache.reassign({ ...ring(key => key === 'mine' ? 'self' : 'a'), heirs: new Map([['self', 'self'], ['a', 'a']]) })
+      expect([owned('mine') !== undefined, owned('of a'), movedTo('of a')?.lease?.peer]).to.deep.equal([true, undefined, 'a'])
+    }
+  })
+})
+
+describe('copies whose owner was killed', () => {
+  const owners: Record<string, string> = { moves: 'b', mine: 'self', far: 'c' }
+  /** Copies came from a, whose stream has broken `ago` milliseconds before the ring changes. This member is in touch with b. */
+  function killed ({ ago = 0, hasLeft = true } = {}): { next: Lease, kept: () => string[] } {
+    const { cache, clock, copy } = start({ hot: { ttl: 10 * LEASE } })
+    const [lease, next] = [new Lease('a', clock.now() + LEASE), new Lease('b', Infinity)]
+    for (const key of Object.keys(owners)) cache.storeCopy(key, content(), { keep: true, lease })
+    lease.end()
+    clock.jump(ago)
+    cache.reassign({ ...ring(key => owners[key], id => id === 'b' ? next : undefined), hasLeft: id => id === 'a' && hasLeft })
+    return { next, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
+  }
+
+  it('are served for as long as this member is in touch with their new owner, and keep that contact up', () => {
+    const { next, kept } = killed({ ago: LEASE - 1 })
+    expect([kept(), next.neededUntil > LEASE]).to.deep.equal([['moves'], true])
+    next.end()
+    expect(kept()).to.deep.equal([])
+  })
+
+  it('go where the owner may have finished a removal without this member', () => {
+    expect(killed({ ago: LEASE }).kept()).to.deep.equal([])
+  })
+
+  it('go where the owner is still a member', () => {
+    expect(killed({ hasLeft: false }).kept()).to.deep.equal([])
   })
 })

@@ -156,7 +156,7 @@ describe('contact with a peer', () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     end.requester.close(new Error('enough'))
-    expect([lease?.isRunning(end.clock.now()), lease?.neededUntil]).to.deep.equal([false, 0])
+    expect(lease?.isRunning(end.clock.now())).to.equal(false)
     expect(end.requester.contactAt).to.equal(0)
   })
 })
