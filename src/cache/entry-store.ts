@@ -2,15 +2,16 @@
 //
 // Most values that are loaded are never asked for again, and an LRU lets each of them drive out one that is. So the main cache has two lists, each in the order of use.
 // What comes in is new, and new entries have a share of the room. Of these, the one goes that was not used for the longest time; but one that was used again is proven, and
-// moves to the others. These go as in an LRU, but each that was used again is spared up to three times. A key that was here lately has been asked for twice, so it comes back as
-// a proven one. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, and a share that follows what comes back: see departed.ts.
+// moves to the others. These go as in an LRU, but after each use an entry is spared once for each use beyond its second, up to six times. A key that was here lately comes back as
+// a proven one, with the uses that it had. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
+// that follows what comes back: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
 import { GROWTH, KeyIndex, UseOrder, wider } from '../tables/slots.js'
 import { NOWHERE, PackedKeys } from './arena.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
-import { DROPPED_NEW, DROPPED_PROVEN, Departed, REMOVED } from './departed.js'
+import { Departed, MOST_USES } from './departed.js'
 import { Demand, Entry } from './entry.js'
 import { Estate } from './estate.js'
 import type { Column } from '../tables/slots.js'
@@ -51,6 +52,8 @@ const KEPT_FROM_READ = 4
 const MAX_COST = 2 ** 31 - 1
 /** Slots in which something too old is looked for before anything else goes. */
 const LOOKED_AT_FOR_OLD = 4
+/** Proven entries that are spared in a row before one goes all the same: where all are popular, one store would else walk through the cache six times. */
+const MOST_SPARED = 256
 
 export class EntryStore<V> implements Home {
   readonly #arena: Arena
@@ -250,9 +253,10 @@ export class EntryStore<V> implements Home {
    */
   add (key: string, entry: Entry<V>, since: number, isDear = false): void {
     const crowded = this.#index.crowded(key)
-    if (crowded !== undefined) this.#evict(crowded, REMOVED)
+    if (crowded !== undefined) this.#evict(crowded, false)
     const slots = this.#slots
-    const slot = slots.take(this.#departed?.comesBack(this.#index.hash(key)) === false && !isDear, isDear)
+    const uses = this.#departed?.comesBack(this.#index.hash(key)) ?? 0
+    const slot = slots.take(isDear ? MOST_USES : uses)
     const { bytes, tags, demand } = entry
     const address = this.#arena.store(bytes)
     if (entry.lease !== undefined) this.#guests++
@@ -294,25 +298,25 @@ export class EntryStore<V> implements Home {
   delete (key: string): boolean {
     const slot = this.#index.find(key)
     if (slot === undefined) return false
-    this.#delete(key, slot, REMOVED)
+    this.#delete(key, slot, false)
     return true
   }
 
-  #delete (key: string, slot: number, why: number): void {
+  #delete (key: string, slot: number, isDropped: boolean): void {
     const { tags, lease, cost, reader } = this.#slots
     if (lease[slot] !== undefined) this.#guests--
     if (reader[slot] !== undefined) this.#readers.delete(key)
     this.#count(slot, -(cost[slot] ?? 0))
     this.#tags.delete(key, tags[slot] ?? NO_TAGS)
-    this.#empty(slot, this.items, why)
+    this.#empty(slot, this.items, isDropped)
   }
 
   /** @param items - that there were */
-  #empty (slot: number, items: number, why: number): void {
+  #empty (slot: number, items: number, isDropped: boolean): void {
     const { address, reader } = this.#slots
     reader[slot]?.hold()
     if (address[slot] !== NOWHERE) this.#arena.free(address[slot] ?? NOWHERE)
-    this.#departed?.add(this.#index.hashAt(slot), why, items)
+    this.#departed?.add(this.#index.hashAt(slot), this.#slots.usesOf(slot), isDropped, items)
     this.#index.delete(slot)
     this.#slots.free(slot)
   }
@@ -387,7 +391,7 @@ export class EntryStore<V> implements Home {
     for (let i = 0; i < LOOKED_AT_FOR_OLD; i++) {
       const slot = this.#lookedAt = this.#lookedAt + 1 < count ? this.#lookedAt + 1 : 0
       if ((freshUntil[slot] as number) >= before || !this.#index.has(slot)) continue
-      this.#evict(slot, REMOVED)
+      this.#evict(slot, false)
       return true
     }
     return false
@@ -395,9 +399,11 @@ export class EntryStore<V> implements Home {
 
   #next (isNew: boolean): number | undefined {
     const slots = this.#slots
-    for (;;) {
+    for (let spared = 0; ; spared++) {
       const slot = slots.oldest(isNew)
-      if (slot === undefined || !slots.spare(slot)) return slot
+      if (slot === undefined) return undefined
+      if (!isNew && spared === MOST_SPARED) slots.spareNoMore(slot)
+      if (!slots.spare(slot)) return slot
       if (isNew) this.#newBytes -= slots.cost[slot] as number
       this.#cool(slot)
     }
@@ -433,11 +439,11 @@ export class EntryStore<V> implements Home {
     return false
   }
 
-  /** @param why - as {@link Departed} remembers it */
-  #evict (slot: number, why = this.#slots.isNew(slot) ? DROPPED_NEW : DROPPED_PROVEN): void {
+  /** @param isDropped - more room would have kept the entry */
+  #evict (slot: number, isDropped = true): void {
     const key = this.#index.key(slot)
     const freshUntil = this.#slots.freshUntil[slot] as number
-    this.#delete(key, slot, why)
+    this.#delete(key, slot, isDropped)
     this.#onEvict(key, freshUntil)
   }
 
@@ -550,7 +556,7 @@ export class EntryStore<V> implements Home {
   /** In one go: to delete a million keys one by one would stop the process for a second. */
   clear (): void {
     const { items } = this
-    for (let slot = 0; slot < this.#index.slots; slot++) if (this.#index.has(slot)) this.#empty(slot, items, REMOVED)
+    for (let slot = 0; slot < this.#index.slots; slot++) if (this.#index.has(slot)) this.#empty(slot, items, false)
     this.#readers.clear()
     this.#tags.clear()
     this.#bytes = this.#newBytes = this.#guests = 0
@@ -634,7 +640,6 @@ const PAGE_BYTES = 4_096
 /** Lists of {@link UseOrder}. */
 const PROVEN = 0
 const NEW = 1
-const MOST_CHANCES = 3
 /** Uses that follow each other before so many values were stored, as a part of all, are one: a page that is shown asks for its values several times. */
 const SAME_USE = 0.1
 
@@ -667,8 +672,9 @@ export class Slots<T> {
   /** Which entry of all that this slot has held: who remembers another number means one that is gone. */
   serial = new Uint32Array(FIRST_SLOTS)
   usedAt = new Float64Array(FIRST_SLOTS)
-  /** Which list a slot is in, and how often it is to be spared. */
+  /** Which list a slot is in, how often its key was used after the first time, and how often a proven one is still to be spared. */
   #list = new Uint8Array(FIRST_SLOTS)
+  #uses = new Uint8Array(FIRST_SLOTS)
   #chances = new Uint8Array(FIRST_SLOTS)
   static readonly #columns: readonly Access[] = [
     [slots => slots.address, (slots, column) => { slots.address = column }],
@@ -683,6 +689,7 @@ export class Slots<T> {
     [slots => slots.serial, (slots, column) => { slots.serial = column }],
     [slots => slots.reads, (slots, column) => { slots.reads = column }],
     [slots => slots.#list, (slots, column) => { slots.#list = column }],
+    [slots => slots.#uses, (slots, column) => { slots.#uses = column }],
     [slots => slots.#chances, (slots, column) => { slots.#chances = column }]
   ]
 
@@ -694,11 +701,11 @@ export class Slots<T> {
   #longer: Column | undefined
   readonly #order = new UseOrder()
   readonly #time: { readonly uses: number }
-  readonly #mostChances: number
+  readonly #hasNews: boolean
 
   constructor (time = { uses: 0 }, hasNews = false) {
     this.#time = time
-    this.#mostChances = hasNews ? MOST_CHANCES : 0
+    this.#hasNews = hasNews
   }
 
   /** How many slots there have been: each is below this. */
@@ -736,25 +743,44 @@ export class Slots<T> {
     return this.#list[slot] === NEW
   }
 
-  /** A slot to be filled, as the one used last. */
-  take (isNew = false, isDear = false): number {
-    const list = isNew ? NEW : PROVEN
+  /** How often the key in a slot was used after the first time, up to {@link MOST_USES}. */
+  usesOf (slot: number): number {
+    return this.#uses[slot] as number
+  }
+
+  /** A slot to be filled, as the one used last. @param uses - see {@link usesOf}; a store without new entries counts none */
+  take (uses = 0): number {
+    const list = this.#hasNews && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
     if (slot >= this.#stepAt) this.#widen(slot)
     this.usedAt[slot] = this.#time.uses
     this.#list[slot] = list
-    this.#chances[slot] = isDear ? this.#mostChances : 0
+    this.#setUses(slot, this.#hasNews ? uses : 0)
     return slot
   }
 
   /** To be called before a slot goes. @returns whether it was used again, and stays: as the last one of those that are proven */
   spare (slot: number): boolean {
-    const chances = this.#chances[slot] as number
-    if (chances === 0) return false
-    this.#chances[slot] = this.isNew(slot) ? 0 : chances - 1
-    this.#list[slot] = PROVEN
+    if (this.isNew(slot)) {
+      if (this.#uses[slot] === 0) return false
+      this.#list[slot] = PROVEN
+    } else {
+      const chances = this.#chances[slot] as number
+      if (chances === 0) return false
+      this.#chances[slot] = chances - 1
+    }
     this.#order.use(slot, PROVEN)
     return true
+  }
+
+  /** Lets a proven entry go when it is next, unless it is used before. */
+  spareNoMore (slot: number): void {
+    this.#chances[slot] = 0
+  }
+
+  #setUses (slot: number, uses: number): void {
+    this.#uses[slot] = uses
+    this.#chances[slot] = Math.max(0, uses - 1)
   }
 
   /** Empties a slot for another entry. */
@@ -773,8 +799,7 @@ export class Slots<T> {
     const since = uses - (this.usedAt[slot] as number)
     if (since > 0) {
       this.usedAt[slot] = uses
-      const chances = this.#chances[slot] as number
-      if (chances < this.#mostChances && since > this.#order.size * SAME_USE) this.#chances[slot] = chances + 1
+      if (this.#hasNews && since > this.#order.size * SAME_USE) this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
     }
     this.#order.use(slot, this.#list[slot])
   }

@@ -124,6 +124,83 @@ describe('a full cache', () => {
   })
 })
 
+describe('a full cache whose values were all wanted more than once', () => {
+  function proven (): ReturnType<typeof start> & { pass: (count: number) => void, useOften: (key: string) => void, outlasts: (key: string) => number } {
+    const size = 100
+    const started = start({ maxBytes: size * cost('key 10000', 10) })
+    const { cache, owned } = started
+    let next = 10_000
+    const prove = (key: string): void => {
+      for (let i = 0; i < 2; i++) cache.storeOwned(key, content(), KEEP)
+    }
+    /** Stores so many other keys. */
+    const pass = (count: number): void => {
+      keys(count, next).forEach(prove)
+      next += count
+    }
+    const useOften = (key: string): void => {
+      prove(key)
+      for (let use = 0; use < 7; use++) {
+        pass(size / 5)
+        owned(key)
+      }
+    }
+    /** How often the cache is filled with other keys until `key` goes. */
+    const outlasts = (key: string): number => {
+      let passed = 0
+      for (; passed < 20 * size && cache.has(key); passed++) pass(1)
+      return Math.round(passed / size)
+    }
+    pass(size)
+    return { ...started, pass, useOften, outlasts }
+  }
+
+  it('keeps a popular value seven times as long as others', () => {
+    const { useOften, outlasts } = proven()
+    useOften('popular')
+    expect(outlasts('popular')).to.equal(7)
+  })
+
+  it('keeps a popular value as long again after a single use', () => {
+    const { owned, pass, useOften, outlasts } = proven()
+    useOften('popular')
+    pass(550)
+    owned('popular')
+    expect(outlasts('popular')).to.equal(7)
+  })
+
+  for (const goes of ['evicted', 'removed', 'renewed']) {
+    it(`knows a popular key again whose value was ${goes}`, () => {
+      const { cache, useOften, outlasts } = proven()
+      useOften('popular')
+      if (goes === 'evicted') outlasts('popular')
+      if (goes === 'removed') cache.remove('popular')
+      cache.storeOwned('popular', content(), KEEP)
+      expect(outlasts('popular')).to.equal(7)
+    })
+  }
+
+  it('does not take a key for popular that is only written', () => {
+    const { cache, pass, outlasts } = proven()
+    for (let write = 0; write < 10; write++) {
+      pass(10)
+      cache.storeOwned('written', content(), KEEP)
+    }
+    expect(outlasts('written')).to.equal(1)
+  })
+
+  it('looks at a few hundred values for one that may go, where all are popular', () => {
+    const all = keys(2_000, 10_000)
+    const { cache, owned } = start({ maxBytes: all.length * cost('key 10000', 10) })
+    for (let round = 0; round < 4; round++) {
+      for (const key of all) if (round === 0 || owned(key) !== undefined) cache.storeOwned(key, content(), KEEP)
+    }
+    cache.storeOwned('key 99999', content(), KEEP)
+    // a walk through all of them would end at the first one again
+    expect(all.filter(key => !cache.has(key))).to.deep.equal([all[256]])
+  })
+})
+
 describe('groups that are full together', () => {
   it('keep what was used again, in whichever it is, and not a part for the new ones of each', () => {
     const node = new NodeMemory(100 * COST, 0)
