@@ -424,9 +424,12 @@ export class EntryStore<V> implements Home {
 
   /** Lets go of a decoded value that was not used for long, but for that of `kept`: to make it again takes no load. @returns false = there is none among the entries that are the next to go */
   dropDecoded (kept: Entry<V>): boolean {
-    for (const isNew of [true, false]) {
+    // in the order in which entries go: a short list within its share may hold just those that are read all the time
+    const areNewNext = this.newExcess > 0
+    let lookedAt = 0
+    for (const isNew of [areNewNext, !areNewNext]) {
       let slot = this.#slots.oldest(isNew)
-      for (let i = 0; i < MOST_LOOKED_FOR && slot !== undefined; i++) {
+      for (; lookedAt < MOST_LOOKED_FOR && slot !== undefined; lookedAt++) {
         const entry = this.#slots.reader[slot]
         if (entry?.isDecoded === true && entry !== kept) {
           entry.dropDecoded()

@@ -100,6 +100,26 @@ describe('a full cache', () => {
     expect(cache.items).to.be.within(85, 100)
   })
 
+  for (const kind of ['new', 'proven']) {
+    it(`keeps a few values decoded that are read all the time, among many ${kind} ones that nobody reads`, () => {
+      const bytes = messagePack().encode('x'.repeat(100))
+      const { cache, owned } = start({ maxBytes: 2_000 * cost('key 10000', bytes.byteLength) })
+      const store = (key: string, isProven: boolean): void => {
+        for (let i = 0; i <= Number(isProven); i++) cache.storeOwned(key, content(0, { bytes }), KEEP)
+      }
+      const read = keys(20, 20_000)
+      for (const key of keys(2_000, 10_000)) store(key, kind === 'proven')
+      for (const key of read) store(key, kind === 'new')
+      for (let round = 0; round < 10; round++) {
+        for (const key of read) {
+          const entry = owned(key)
+          if (entry !== undefined) cache.decode(key, entry)
+        }
+      }
+      expect(read.filter(key => owned(key)?.isDecoded !== true)).to.deep.equal([])
+    })
+  }
+
   it('keeps what took long to load, unless all do', () => {
     for (const usual of [10, 2_000]) {
       const { cache } = start({ maxBytes: 100 * COST })
