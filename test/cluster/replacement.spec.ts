@@ -88,7 +88,7 @@ describe('a node that is killed', () => {
     await using cluster = await createTestCluster(3)
     const [reader, other] = cluster.group('g', { load: origin.load }) as [Group<string>, Group<string>]
     const lost = KEYS.filter(key => reader.owner(key).name === cluster.nodes[2]?.name)
-    await reader.getMany(KEYS)
+    await until(async () => (await reader.getMany(lost)).every((value, i) => reader.peek(lost[i] as string) === value), { what: 'there are copies' })
     await cluster.kill(2)
     await cluster.settled()
     const keys = lost.filter(key => !reader.owner(key).self)
