@@ -200,7 +200,7 @@ const MAX_EARLIER = 4
  * be contact with both, and with the new owner alone once the former one has left.
  *
  * That holds for an owner that was killed, too, though contact with it has ended before the ring changes: 1. the owner dies; 2. it is off the ring while it would still have had to wait
- * for this member, so it has finished no removal without a word; 3. the new owner tells this member of the next ones. Else each member would ask for all its hot keys of that owner at once.
+ * for this member, so it has finished no removal without a word; 3. the new owner, with which there is contact by then, tells this member of the next ones. Else each member would ask for all its hot keys of that owner at once.
  */
 class HandedLease extends Lease {
   readonly #ring: Ring
@@ -213,7 +213,7 @@ class HandedLease extends Lease {
     const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
     const isOrphan = !earlier.isRunning(now)
     // a copy says neither how old its value is nor how long it may live, so the new owner loads its own
-    if (isOrphan && (owner === ring.self || !HandedLease.#outlives(earlier, before, ring, now))) return undefined
+    if (isOrphan && (owner === ring.self || ring.lease(owner)?.isRunning(now) !== true || !HandedLease.#outlives(earlier, before, ring, now))) return undefined
     const lease = new HandedLease(owner, isOrphan ? before.filter(lease => lease.isRunning(now)) : before, ring, now)
     if (lease.#earlier.length > MAX_EARLIER) return undefined
     lease.need(earlier.neededUntil)

@@ -87,8 +87,8 @@ describe('a node that is killed', () => {
     const origin = createFakeOrigin({ value: key => `${key} at first` })
     await using cluster = await createTestCluster(3)
     const [reader, other] = cluster.group('g', { load: origin.load }) as [Group<string>, Group<string>]
+    await until(async () => (await reader.getMany(KEYS)).every((value, i) => reader.peek(KEYS[i] as string) === value), { what: 'there are copies' })
     const lost = KEYS.filter(key => reader.owner(key).name === cluster.nodes[2]?.name)
-    await until(async () => (await reader.getMany(lost)).every((value, i) => reader.peek(lost[i] as string) === value), { what: 'there are copies' })
     await cluster.kill(2)
     await cluster.settled()
     const keys = lost.filter(key => !reader.owner(key).self)

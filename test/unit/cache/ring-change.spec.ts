@@ -275,14 +275,15 @@ describe('a change of the ring after which the keys of members have stayed toget
 describe('copies whose owner was killed', () => {
   const owners: Record<string, string> = { moves: 'b', mine: 'self', far: 'c' }
   /** Copies came from a, whose stream has broken `ago` milliseconds before the ring changes. This member is in touch with b. */
-  function killed ({ ago = 0, hasLeft = true } = {}): { next: Lease, kept: () => string[] } {
+  function killed ({ ago = 0, hasLeft = true } = {}): { next: Lease, leases: Map<string, Lease>, kept: () => string[] } {
     const { cache, clock, copy } = start({ hot: { ttl: 10 * LEASE } })
     const [lease, next] = [new Lease('a', clock.now() + LEASE), new Lease('b', Infinity)]
     for (const key of Object.keys(owners)) cache.storeCopy(key, content(), { keep: true, lease })
+    const leases = new Map([['b', next]])
     lease.end()
     clock.jump(ago)
-    cache.reassign({ ...ring(key => owners[key], id => id === 'b' ? next : undefined), hasLeft: id => id === 'a' && hasLeft })
-    return { next, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
+    cache.reassign({ ...ring(key => owners[key], id => leases.get(id)), hasLeft: id => id === 'a' && hasLeft })
+    return { next, leases, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
   }
 
   it('are served for as long as this member is in touch with their new owner, and keep that contact up', () => {
@@ -294,6 +295,12 @@ describe('copies whose owner was killed', () => {
 
   it('go where the owner may have finished a removal without this member', () => {
     expect(killed({ ago: LEASE }).kept()).to.deep.equal([])
+  })
+
+  it('go where contact with the new owner begins later: it may have heard of the death long before', () => {
+    const { leases, kept } = killed()
+    leases.set('c', new Lease('c', Infinity))
+    expect(kept()).to.deep.equal(['moves'])
   })
 
   it('go where the owner is still a member', () => {
