@@ -37,6 +37,7 @@ export class Departed {
   /**
    * Remembers a key that leaves.
    *
+   * @param hash - the same in each process, so that the same gets lead to the same evictions
    * @param uses - after its first one, up to {@link MOST_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
    * @param most - about so many keys are remembered. If there was room for fewer, all are forgotten

@@ -181,23 +181,53 @@ export class EntryStore<V> implements Home {
   /**
    * The ring has changed. All values are seen to in one go, so this is short for those that stay as they are.
    *
-   * @param own - told of each guest that is this member's own now; it is not here any more
+   * @returns the slots of guests that are this member's own now, for {@link inherit}
    */
-  reassign (fates: Fates, own: (key: string, entry: Entry<V>, since: number) => void): void {
-    const inherited: string[] = []
+  reassign (fates: Fates): number[] {
+    let inherited: number[] = []
     for (const { lease, fate, slots } of this.#changes(fates)) {
       if (typeof fate === 'object') {
         this.#putUnder(fate, slots)
         if (lease === undefined) this.#guests += slots.length
       } else if (fate === 'gone') for (const slot of slots) this.delete(this.#index.key(slot))
-      else for (const slot of slots) inherited.push(this.#index.key(slot))
+      else inherited = inherited.concat(slots)
     }
-    // by their keys: `own` may evict entries, and fill their slots anew
-    for (const key of inherited) {
-      const since = this.sinceOf(key) as number
-      const entry = this.take(key)
-      if (entry !== undefined) own(key, entry, since)
+    return inherited
+  }
+
+  /**
+   * Makes guests this member's own, as far as they are fresh. Their bytes stay where they lie: a store may inherit gigabytes, and gets wait meanwhile.
+   *
+   * @param from - this store, or one with the same arena
+   */
+  inherit (from: EntryStore<V>, slots: readonly number[], now: number, onOwned: ((key: string) => void) | undefined): void {
+    if (from === this) {
+      this.#putUnder(undefined, slots)
+      this.#guests -= slots.length
     }
+    for (const slot of slots) {
+      const key = from.#index.key(slot)
+      const isFresh = now < (from.#slots.freshUntil[slot] as number)
+      if (isFresh && from !== this) this.#moveIn(key, from, slot)
+      if (!isFresh || from !== this) from.#delete(key, slot, false)
+      if (isFresh) onOwned?.(key)
+    }
+  }
+
+  /** Takes the value out of a slot of another store, which is left to be deleted. */
+  #moveIn (key: string, from: EntryStore<V>, at: number): void {
+    from.#cool(at)
+    this.delete(key)
+    const theirs = from.#slots
+    const slot = this.#takeSlot(key, theirs.since[at] as number, theirs.cost[at] as number, theirs.tags[at] ?? NO_TAGS, false)
+    const slots = this.#slots
+    slots.address[slot] = theirs.address[at] as number
+    theirs.address[at] = NOWHERE
+    slots.length[slot] = theirs.length[at] as number
+    put(slots.buffer, slot, theirs.buffer[at])
+    slots.freshUntil[slot] = theirs.freshUntil[at] as number
+    slots.demandCount[slot] = theirs.demandCount[at] as number
+    slots.demandWhen[slot] = theirs.demandWhen[at] as number
   }
 
   /** The entries that do not stay as they are, in lots that go one way. */
@@ -228,7 +258,7 @@ export class EntryStore<V> implements Home {
     return slots
   }
 
-  #putUnder (after: Lease, slots: readonly number[]): void {
+  #putUnder (after: Lease | undefined, slots: readonly number[]): void {
     const { lease, reader } = this.#slots
     for (const slot of slots) {
       put(lease, slot, after)
@@ -295,32 +325,40 @@ export class EntryStore<V> implements Home {
    * @param isDear - it took long to load: it is kept as if it had been used often
    */
   add (key: string, entry: Entry<V>, since: number, isDear = false): void {
-    const crowded = this.#index.crowded(key)
-    if (crowded !== undefined) this.#evict(crowded, false)
-    const slots = this.#slots
-    const uses = this.#departed?.comesBack(this.#index.hash(key)) ?? 0
-    const slot = slots.take(isDear ? MOST_USES : uses)
     const { bytes, tags, demand } = entry
     const address = this.#arena.store(bytes)
+    const slot = this.#takeSlot(key, since, costOf(key, entry), tags, isDear)
+    const slots = this.#slots
     if (entry.lease !== undefined) this.#guests++
     slots.address[slot] = address ?? NOWHERE
     slots.length[slot] = bytes.byteLength
     put(slots.buffer, slot, address === undefined ? ownBytes(bytes) : undefined)
-    put(slots.tags, slot, tags.length === 0 ? undefined : tags)
     put(slots.lease, slot, entry.lease)
     slots.freshUntil[slot] = entry.freshUntil
-    slots.since[slot] = since
-    if (since > this.#latest) this.#latest = since
     slots.demandCount[slot] = demand?.count ?? 0
     slots.demandWhen[slot] = demand?.when ?? 0
-    slots.reads[slot] = 0
-    const cost = slots.cost[slot] = costOf(key, entry)
-    this.#count(slot, cost)
-    slots.place[slot] = hash32(key)
-    this.#index.add(key, slot)
-    if (tags.length > 0) this.#tags.add(key, tags)
     entry.livesIn(this, slot, this.serialOf(slot))
     while (this.#index.size > this.#maxItems) this.evictOldest()
+  }
+
+  /** Gives a key that is not there a slot, and counts it. The caller fills in its value. */
+  #takeSlot (key: string, since: number, cost: number, tags: readonly string[], isDear: boolean): number {
+    const crowded = this.#index.crowded(key)
+    if (crowded !== undefined) this.#evict(crowded, false)
+    const slots = this.#slots
+    const place = hash32(key)
+    const uses = this.#departed?.comesBack(place) ?? 0
+    const slot = slots.take(isDear ? MOST_USES : uses)
+    put(slots.tags, slot, tags.length === 0 ? undefined : tags)
+    slots.since[slot] = since
+    if (since > this.#latest) this.#latest = since
+    slots.reads[slot] = 0
+    slots.cost[slot] = cost
+    this.#count(slot, cost)
+    slots.place[slot] = place
+    this.#index.add(key, slot)
+    if (tags.length > 0) this.#tags.add(key, tags)
+    return slot
   }
 
   /** Counts an entry's cost anew. @returns whether it is here */
@@ -359,7 +397,7 @@ export class EntryStore<V> implements Home {
     const { address, reader } = this.#slots
     reader[slot]?.hold()
     if (address[slot] !== NOWHERE) this.#arena.free(address[slot] ?? NOWHERE)
-    this.#departed?.add(this.#index.hashAt(slot), this.#slots.usesOf(slot), isDropped, items)
+    this.#departed?.add(this.#slots.place[slot] as number, this.#slots.usesOf(slot), isDropped, items)
     this.#index.delete(slot)
     this.#slots.free(slot)
   }

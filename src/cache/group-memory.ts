@@ -562,13 +562,9 @@ export class GroupMemory<V> implements Tenant {
     let hasInherited = this.#inherit(byPlace)
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
-      store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace, (key, entry, since) => {
-        if (now >= entry.freshUntil) return
-        hasInherited = true
-        entry.lease = undefined
-        this.#store(this.#main, key, entry, since)
-        this.#onOwned?.(key)
-      })
+      const inherited = store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace)
+      this.#main.inherit(store, inherited, now, this.#onOwned)
+      hasInherited ||= inherited.length > 0
     }
   }
 

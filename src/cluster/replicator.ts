@@ -19,7 +19,7 @@ import type { Rings, View } from './view.js'
 
 export interface ReplicatorInit extends Omit<RecipientInit, 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
-  view: Pick<View, 'get' | 'ids' | 'placement' | 'rings'>
+  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
   onProgress: (progress: HandOverProgress) => void
 }
 
@@ -212,7 +212,8 @@ export class Replicator {
 
   /** A value of this node's own is new. */
   stored (group: string, key: string): void {
-    if (!this.#isOpen || (this.#heir === undefined && this.#init.groups.get(group)?.hasCopies !== true)) return
+    const { view, groups } = this.#init
+    if (!this.#isOpen || (this.#heir === undefined && (!view.hasSeveralKeepers || groups.get(group)?.hasCopies !== true))) return
     const keys = this.#new.get(group)
     if (keys === undefined) this.#new.set(group, new Set([key]))
     else keys.add(key)
@@ -265,7 +266,7 @@ export class Replicator {
       const [owner, second] = placement(rings.of(group), key, 2)
       return owner === self && second === id
     })
-    const copied = new Map([...groups].filter(([, { hasCopies }]) => hasCopies))
+    const copied = new Map([...groups].filter(([, { hasCopies }]) => hasCopies && view.hasSeveralKeepers))
     const isThrough = await this.#goThrough(inTurns(copied, false), value => {
       const { group, key } = value
       const to = this.#recipientOf(group, key, false)

@@ -146,11 +146,6 @@ export class KeyIndex {
     this.#hashes = wider(this.#hashes, new Int32Array(size))
   }
 
-  /** Of a key in a slot. */
-  hashAt (slot: number): number {
-    return this.#hashes[slot] as number
-  }
-
   hash (key: string): number {
     if (this.#seed !== SEED) return hashOf(key, this.#seed)
     if (lastHash === undefined || key !== lastKey) {

@@ -112,3 +112,20 @@ describe('what a member has brought that is about to stop', () => {
     expect([keys(fixture), cache.owned('own', fixture.clock.now()) !== undefined]).to.deep.equal([[], true])
   })
 })
+
+describe('values that a member inherits', () => {
+  it('keep their bytes where they lie, with their tags and their age, and take the place of older ones', () => {
+    const told: string[] = []
+    const { cache, clock, owned } = start({ copies: 2, onOwned: key => { told.push(key) } })
+    const bond = new Bond(new Lease('gone', Infinity))
+    cache.storeOwned('short', content(7), KEEP)
+    for (const [key, size, ttl] of [['short', 10, 100], ['long', 20_000, 100], ['old', 10, 1]] as const) cache.storeSecond({ key, ...content(size, { ttl, tags: ['t'] }), age: 5 }, bond)
+    clock.jump(1)
+    cache.reassign(ring(() => 'self'))
+    expect([told, cache.items, cache.secondItems, cache.secondBytes]).to.deep.equal([['short', 'short', 'long'], 2, 0, 0])
+    expect([owned('short')?.bytes, owned('long')?.bytes, cache.ageOfOwned('short', clock.now())]).to.deep.equal([content(10).bytes, content(20_000).bytes, { age: 6, ttl: 99 }])
+    expect(owned('short')?.view.byteOffset, 'where the first value of its size was put').to.equal(0)
+    cache.removeTagged('t')
+    expect([cache.items, cache.allBytes]).to.deep.equal([0, 0])
+  })
+})
