@@ -1,12 +1,16 @@
 // A driver for unstorage, and so for the storage and the cached handlers of Nitro and Nuxt.
 
 import { createGroupcache } from 'groupcache'
-import { defineDriver } from 'unstorage'
 
-/** Options are those of `createGroupcache`, and `group`, the name under which processes share the values. */
-export default defineDriver(({ group: name = 'storage', ...options }) => {
+/** Options are those of `createGroupcache`, and `group`, the name under which processes share the values. Nitro adds `driver`, the path of this file. */
+export default function groupcacheDriver ({ group: name = 'storage', driver: _path, ...options }) {
   const starting = createGroupcache(options)
-  const opening = starting.then(cache => cache.group(name))
+  const opening = starting.then(async cache => {
+    const group = cache.group(name)
+    // or a new process would miss what the others have
+    await cache.ready({ members: 2, ifThere: true })
+    return group
+  })
 
   return {
     name: 'groupcache',
@@ -24,4 +28,4 @@ export default defineDriver(({ group: name = 'storage', ...options }) => {
     clear: async () => { await (await opening).clear() },
     dispose: async () => { await (await starting).stop() }
   }
-})
+}
