@@ -7,7 +7,7 @@ import { transform } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 /** What specs and simulations import lies in these. */
-const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres']
+const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres', 'examples/undici']
 /** For `node`, in front of such a program. One thread collects garbage: the others have their own work. */
 export const FLAGS = ['--no-warnings', '--max-semi-space-size=32', '--single-threaded-gc']
 

@@ -21,7 +21,8 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
   }
 
   async get (key: Key): Promise<Awaited<ReturnType<Store['get']>>> {
-    const entries = await this.#group.get(idOf(key)) ?? []
+    // undici would fail the request, which the origin can answer
+    const entries = await this.#group.get(idOf(key)).catch(warn) ?? []
     const found = entries.find(entry => fits(entry, key) && entry.deleteAt > Date.now())
     return found === undefined ? undefined : { ...found, headers: { ...found.headers }, cacheControlDirectives: { ...found.cacheControlDirectives } }
   }
@@ -46,14 +47,21 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
     await Promise.allSettled(this.#writing)
   }
 
+  /** Never rejects: undici calls it after a failed write without waiting for it, so a rejection would end the process. */
   async delete (key: Omit<Key, 'headers'>): Promise<void> {
-    await this.#group.remove(idOf(key))
+    await this.#group.remove(idOf(key)).catch(warn)
   }
 
   async #add (key: Key, entry: Entry): Promise<void> {
     const others = (await this.#group.get(idOf(key)) ?? []).filter(each => !fits(each, key))
     await this.#group.set(idOf(key), [entry, ...others].slice(0, MAX_VARIANTS), { ttl: Math.max(0, entry.deleteAt - Date.now()) })
   }
+}
+
+/** Says why the cache could not be used, unless it was stopped. */
+function warn (err: unknown): undefined {
+  if ((err as Error).name !== 'NotStartedError') process.emitWarning(err as Error)
+  return undefined
 }
 
 /** A change at an address makes all that was fetched from there old, whatever its method. */
