@@ -77,6 +77,8 @@ export class KeyvGroupcache extends EventEmitter {
   /** Keys whose values were waited for in vain. */
   readonly #inVain = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: PAUSE })
   #isForKeyv6 = false
+  /** `clear()` has said that it empties several namespaces. */
+  #isWarned = false
 
   /** @throws DuplicateGroupError when the application has a group of this name */
   constructor (cache: Pick<Groupcache, 'group'>, { group: name = 'keyv', ...options }: KeyvGroupcacheOptions = {}) {
@@ -253,8 +255,13 @@ export class KeyvGroupcache extends EventEmitter {
     return await Promise.all(keys.map(key => this.has(key)))
   }
 
-  /** Removes the values of the namespace, or all where there is none. Keyvs that share a store do not say which of theirs they mean: it removes those of all of them. */
+  /** Removes the values of the namespace, or all where there is none. Keyvs that share a store do not say which of theirs they mean: it removes those of all of them, and warns. */
   async clear (): Promise<void> {
+    if (this.#namespaces.length > 1 && !this.#isWarned) {
+      this.#isWarned = true
+      const names = this.#namespaces.map(namespace => show(namespace)).join(', ')
+      process.emitWarning(`several Keyvs share a store, and so the namespaces ${names} are all cleared: give each Keyv a new KeyvGroupcache(cache)`, warningOf('GROUPCACHE_SHARED_STORE'))
+    }
     const tags = (this.#namespaces.length > 0 ? this.#namespaces : [undefined]).map(namespace => tagsOf(namespace)[0])
     await Promise.all(tags.map(tag => tag === undefined ? this.#group.clear() : this.#group.removeByTag(tag)))
   }

@@ -166,14 +166,16 @@ describe('groupcache/keyv', () => {
     expect(await a.get('large 0')).to.equal(undefined)
   })
 
-  it('keeps the namespaces of Keyv 5 apart that share a store, but for clear()', async () => {
+  it('keeps the namespaces of Keyv 5 apart that share a store, but for clear(), which warns', async () => {
     const shared = store(0)
     const [one, other] = ['one', 'other'].map(namespace => new Keyv5({ store: shared, namespace })) as [Keyv5, Keyv5]
     await Promise.all([one.set('k', 1), other.set('k', 2)])
     expect([await one.get('k'), await other.get('k')]).to.deep.equal([1, 2])
     expect(await new Keyv5({ store: store(1), namespace: 'one' }).get('k')).to.equal(1)
+    const warned = once(process, 'warning') as Promise<[Error]>
     await other.clear()
     expect([await one.get('k'), await other.get('k')]).to.deep.equal([undefined, undefined])
+    expect((await warned)[0].message).to.include('the namespaces "one", "other" are all cleared')
   })
 
   it('gives Keyvs 6 that share a store the last namespace, and warns', async () => {
