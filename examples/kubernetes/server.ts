@@ -14,9 +14,9 @@ const {
 const secret = CACHE_SECRET_FILE === undefined ? CACHE_SECRET : readFileSync(CACHE_SECRET_FILE, 'utf8').trim()
 if (secret === undefined || secret.startsWith('replace me')) throw new Error('a secret is needed: openssl rand -base64 32')
 
+// It has no `name`, so that a new pod takes over the keys of the one that it replaces, and no other key moves.
 const cache = await createGroupcache({
   cluster: 'shop',
-  name: POD_NAME,
   // 0: stores keep the values, and nobody has to reach this process
   weight: Number(CACHE_WEIGHT),
   listen: CACHE_WEIGHT === '0' ? [] : [`/ip4/${CACHE_ADDRESS}/tcp/${CACHE_PORT}`],

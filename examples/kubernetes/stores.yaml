@@ -6,7 +6,7 @@ metadata:
   namespace: shop
 spec:
   clusterIP: None
-  # a store is ready when it has found the other one
+  # so that a store is found as soon as it listens
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: shop
@@ -25,6 +25,8 @@ spec:
   serviceName: shop-store
   # one is replaced after the other, and hands its values over
   replicas: 2
+  # ready means that a store answers: it needs time to meet the other one, before that one is told to end
+  minReadySeconds: 10
   selector:
     matchLabels:
       app.kubernetes.io/name: shop

@@ -6,6 +6,8 @@ import { expect } from 'chai'
 import { existsSync, readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { ROOT } from '../support/documents.js'
+import { execute } from '../support/installed.js'
+import { needPrograms } from '../support/leave-out.js'
 
 interface Service {
   build: string
@@ -39,6 +41,14 @@ describe('the compose file of the examples', () => {
     expect(validate(stores), JSON.stringify(validate.errors)).to.equal(true)
     expect(stores.services['store']?.environment['GROUPCACHE_DISCOVERY']).to.equal(`dns:${stores.services['app']?.environment['CACHE_HOSTNAME']}:4001`)
     for (const name of Object.keys(stores.services['app']?.environment ?? {})) expect(readFileSync(`${FOLDER}${app.build}/server.ts`, 'utf8')).to.include(name)
+  })
+
+  it('is what docker compose itself accepts, and so are the other two', async function () {
+    needPrograms(this, 'docker-compose')
+    this.timeout(60_000)
+    for (const file of ['compose.yaml', 'stack.yaml', 'stores.yaml']) {
+      expect(await execute('docker-compose', ['--file', FOLDER + file, 'config', '--quiet']), file).to.deep.equal({ stdout: '', stderr: '' })
+    }
   })
 
   it('would be refused with an unknown field or a wrong value', () => {

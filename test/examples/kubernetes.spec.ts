@@ -8,7 +8,7 @@ import type { INetworkPolicy } from 'kubernetes-models/networking.k8s.io/v1/Netw
 import type { IPodDisruptionBudget } from 'kubernetes-models/policy/v1/PodDisruptionBudget'
 import type { ISecret } from 'kubernetes-models/v1/Secret'
 import type { IService } from 'kubernetes-models/v1/Service'
-import { ROOT } from '../support/documents.js'
+import { codeBlocks, ROOT } from '../support/documents.js'
 import { invalid, parseManifests, unknownFields } from '../support/kubernetes-manifests.js'
 import type { Manifest } from '../support/kubernetes-manifests.js'
 
@@ -40,6 +40,8 @@ describe('the manifests of the Kubernetes example', function () {
     const stores = parseManifests(read('stores.yaml'))
     expect(stores.map(({ kind }) => kind)).to.deep.equal(['Service', 'StatefulSet'])
     expect([...invalid(stores), ...unknownFields(stores)]).to.deep.equal([])
+    // a new store is ready before it has met the other one, which must not end yet
+    expect(stores[1]).to.have.nested.property('spec.minReadySeconds').that.is.at.least(10)
   })
 
   it('would be refused with a wrong type, a missing or an unknown field', () => {
@@ -72,6 +74,17 @@ describe('the manifests of the Kubernetes example', function () {
 
   it('are all in the namespace', () => {
     for (const { kind, metadata } of manifests) if (kind !== 'Namespace') expect(metadata.namespace, `${kind} ${metadata.name}`).to.equal('shop')
+  })
+
+  it('have their namespace made before anything is put into it, with kubectl and with Helm', () => {
+    for (const heading of ['In a cluster', 'With Helm']) {
+      const commands = codeBlocks(read('README.md')).find(block => block.heading === heading)?.code ?? ''
+      expect(commands.split('\n').find(line => /^(?:kubectl|helm) /.test(line)), heading).to.match(/create namespace shop$|namespace\.yaml$/)
+    }
+  })
+
+  it('run an app without a `name`, so that a new pod takes over the keys of the one that it replaces', () => {
+    expect(/createGroupcache\(\{.*?^\}\)/ms.exec(read('server.ts'))?.[0]).to.include('cluster:').and.not.match(/\bname:/)
   })
 
   it('select the pods of the deployment', () => {

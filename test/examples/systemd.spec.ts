@@ -2,13 +2,13 @@
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { ROOT } from '../support/documents.js'
-import { leaveOut } from '../support/leave-out.js'
+import { needPrograms } from '../support/leave-out.js'
 
 const FOLDER = `${ROOT}examples/node-cluster/`
 const unit = readFileSync(`${FOLDER}shop.service`, 'utf8')
@@ -28,7 +28,7 @@ async function complaints (text: string): Promise<string> {
 describe('the systemd unit of the examples', function () {
   this.timeout(300_000)
   before(function () {
-    if (!(process.env.PATH ?? '').split(':').some(folder => existsSync(join(folder, 'systemd-analyze')))) leaveOut(this, 'systemd-analyze is not installed')
+    needPrograms(this, 'systemd-analyze')
   })
 
   it('is what systemd accepts', async () => {

@@ -57,7 +57,7 @@ spec:
               value: shop-cache.shop.svc.cluster.local
             - name: MEMBERS
               value: '3'
-            # its place on the ring
+            # for its answers
             - name: POD_NAME
               valueFrom:
                 fieldRef:

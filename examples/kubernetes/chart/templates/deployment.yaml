@@ -57,7 +57,7 @@ spec:
               value: {{ .Release.Name }}-cache.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
             - name: MEMBERS
               value: '{{ .Values.replicas }}'
-            # its place on the ring
+            # for its answers
             - name: POD_NAME
               valueFrom:
                 fieldRef:
