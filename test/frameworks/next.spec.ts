@@ -111,9 +111,35 @@ for (const [version, isCached] of SITES) {
       expect(await seen(a, 'failing/1')).to.equal(await seen(b, 'failing/1'))
     })
 
+    /** Asks `a` for paths one after the other, and then `b`, which must not take much longer. @returns the status and the text of each answer */
+    async function atBoth (paths: readonly string[]): Promise<Array<[number, string]>> {
+      const answers: Array<[number, string]> = []
+      const times: number[] = []
+      for (const { url } of [a, b]) {
+        const since = performance.now()
+        for (const path of paths) {
+          const response = await fetch(url + path, { headers: { connection: 'close' } })
+          answers.push([response.status, await response.text()])
+        }
+        times.push(performance.now() - since)
+      }
+      expect(times[1]).to.be.below(times[0] as number + SLOWER)
+      return answers
+    }
+
+    if (version === '16' && !isCached) {
+      it('do not wait for an image that the other has not found', async () => {
+        for (const [status] of await atBoth(['/_next/image?url=%2Fabsent.png&w=64&q=75'])) expect(status).to.be.within(400, 404)
+      })
+    }
+
     if (isCached) {
       it('run a function once that many requests want at both, and once more when it is old', async () => { await runOnce(site as NextSite, [a, b]) })
     } else {
+      it('do not wait for a fetch that was answered with 404 at the other', async () => {
+        for (const answer of await atBoth(THINGS.map(id => `/status?of=${a.url}/absent/${id}`))) expect(answer).to.deep.equal([200, '404'])
+      })
+
       it('do not show an old page again when it could not be rendered anew at one of them, and was at the other [long]', async () => {
         const old = await seen(a, 'hanging')
         await site?.mark(`hangs for ${a.pid}`, true)

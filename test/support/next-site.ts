@@ -40,6 +40,7 @@ const AT_THE_EDGE = {
 function routePages (page: string): Record<string, string> {
   return {
     ...AT_THE_EDGE,
+    'app/status/route.js': "export const GET = async ({ nextUrl }) => Response.json((await fetch(nextUrl.searchParams.get('of'), { cache: 'force-cache' })).status)\n",
     'app/failing/[id]/page.jsx': `${RENDER}${DATABASE}export const revalidate = ${TIMES.thing}\nexport const generateStaticParams = () => []\nexport default async function Page () { await ask(); return <p>{await render()}</p> }`,
     'app/hanging/page.jsx': `${RENDER}${DATABASE}export const revalidate = 1\nexport default async function Page () { await ask(); return <p>{await render()}</p> }`,
     'app/page.jsx': page.replace(/revalidate = .*/, `revalidate = ${TIMES.thing}`),
@@ -75,21 +76,25 @@ export interface Instance {
 export class NextSite {
   readonly #folder: Folder
   readonly #running = new Set<ChildProcess>()
+  /** Next.js gives images to the cache handler, as versions from 16.2 on can. */
+  readonly #hasImages: boolean
 
-  private constructor (folder: Folder) {
+  private constructor (folder: Folder, hasImages: boolean) {
     this.#folder = folder
+    this.#hasImages = hasImages
   }
 
   /** @param version - of Next.js, as npm takes it */
   static async install (version: string): Promise<NextSite> {
-    return new NextSite(await Folder.with(`next@${version}`, 'react@19', 'react-dom@19'))
+    return new NextSite(await Folder.with(`next@${version}`, 'react@19', 'react-dom@19'), version === '16')
   }
 
   /** @param isCached - its pages have "use cache" */
   async build (isCached: boolean): Promise<void> {
     const example = Object.fromEntries(await Promise.all(FROM_EXAMPLE.map(async name => [name, await readFile(`${ROOT}examples/nextjs/${name}`, 'utf8')] as const)))
     await this.#folder.write({ 'set-clock.cjs': SET_CLOCK, ...example, ...(isCached ? cachedPages(example['app/page.jsx'] ?? '') : routePages(example['app/page.jsx'] ?? '')) })
-    if (isCached) await this.#folder.write({ 'next.config.mjs': `${example['next.config.mjs'] ?? ''}`.replace('export default {', 'export default {\n  cacheComponents: true,\n  partialPrefetching: true,') })
+    const options = [...isCached ? ['cacheComponents: true,', 'partialPrefetching: true,'] : [], ...this.#hasImages ? ['images: { customCacheHandler: true },'] : []]
+    await this.#folder.write({ 'next.config.mjs': `${example['next.config.mjs'] ?? ''}`.replace('export default {', ['export default {', ...options].join('\n  ')) })
     await execute(process.execPath, ['node_modules/next/dist/bin/next', 'build'], { cwd: this.#folder.path, maxBuffer: 16 * 1024 * 1024 })
   }
 
