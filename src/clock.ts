@@ -28,7 +28,8 @@ export const systemClock: Clock = {
     const time = hrtime()
     return time[0] * 1e3 + time[1] / 1e6
   },
-  setTimeout: (task, ms) => setTimeout(task, ms).unref(),
+  // a deadline may be over before its timer is set, and from version 21 on Node.js warns of a negative time
+  setTimeout: (task, ms) => setTimeout(task, Math.max(0, ms)).unref(),
   clearTimeout: timer => { clearTimeout(timer as NodeJS.Timeout) }
 }
 

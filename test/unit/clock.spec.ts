@@ -1,0 +1,15 @@
+import { expect } from 'chai'
+import { systemClock } from '../../src/clock.js'
+import { until } from '../support/until.js'
+import { warningsOf } from '../support/warnings.js'
+
+describe('the clock of the process', () => {
+  it('runs a task whose time is over already, and Node.js warns of nothing', async () => {
+    let hasRun = false
+    const warnings = await warningsOf('TimeoutNegativeWarning', () => {
+      systemClock.setTimeout(() => { hasRun = true }, -5)
+      return until(() => hasRun)
+    })
+    expect(warnings).to.deep.equal([])
+  })
+})
