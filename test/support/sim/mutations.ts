@@ -181,6 +181,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'leases are not waited for',
+    from: 190,
     apply: () => all(
       patch(Network, 'holders', () => () => new Map()),
       patch(Peer, 'call', original => function (this: Peer, message, question, options) { return original.call(this, message, question, message.type === FORGET.type ? { timeout: 200 } : options) } as typeof original)
@@ -193,7 +194,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'peers are answered before one has caught up with them',
     // one run in a thousand or two
-    from: 20_000,
+    from: 20_100,
     apply: () => all(patch(Coherence, 'onPeer', () => async () => {}), patch(Coherence, 'onGivenUp', () => nothing), keepsNewsToItself())
   },
   {
@@ -224,15 +225,15 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'removals pass over second copies', kind: 'crashes', apply: missesSeconds },
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
   { name: 'values come back from a folder though a process was killed since', kind: 'restarts', apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
-  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
-  { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', apply: () => patch(Removed, 'has', () => () => false) },
+  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
+  { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
-  { name: 'a folder keeps values though others do not share it', kind: 'restarts', apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
+  { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
   { name: 'a host that refuses is taken for dead though others hear it', kind: 'firewalls', apply: believesFirewalls },
   { name: 'who does not say whether it hears a member counts as one that does not', story: oldBehindFirewalls, apply: takesSilenceForNo },
   // one run in two thousand: firewalls between three pairs of four members
   { name: 'members that refuse as well are not asked about', kind: 'firewalls', from: 7_002_900, apply: () => patch(Reach, 'mayBeThere', () => async () => false) },
-  { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },
+  { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', from: 440, apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },
   // one run in ten thousand
   { name: 'newcomers are told nothing by the members that know them', story: oldAtNewcomer, apply: () => patch(Coordinator, 'joined', () => nothing) },
   { name: 'who hears late that a group was cleared does not tell all others', story: oldAfterLateClear, apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL) },
