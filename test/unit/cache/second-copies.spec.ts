@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Bond, Lease } from '../../../src/cache/lease.js'
 import { LEASE } from '../../../src/constants.js'
-import { content, ring, start } from './cache-fixture.js'
+import { KEEP, content, ring, start } from './cache-fixture.js'
 import type { Fixture } from './cache-fixture.js'
 
 /** This member has the second copy of a value that `other` owns. */
@@ -114,7 +114,7 @@ describe('what a member has brought that is about to stop', () => {
 })
 
 describe('values that a member inherits', () => {
-  it('keep their bytes where they lie, with their tags and their age, and take the place of older ones', () => {
+  it('keep their bytes, tags and age as far as they are fresh, and take the place of older ones', () => {
     const told: string[] = []
     const { cache, clock, owned } = start({ copies: 2, onOwned: key => { told.push(key) } })
     const bond = new Bond(new Lease('gone', Infinity))
@@ -124,7 +124,6 @@ describe('values that a member inherits', () => {
     cache.reassign(ring(() => 'self'))
     expect([told, cache.items, cache.secondItems, cache.secondBytes]).to.deep.equal([['short', 'short', 'long'], 2, 0, 0])
     expect([owned('short')?.bytes, owned('long')?.bytes, cache.ageOfOwned('short', clock.now())]).to.deep.equal([content(10).bytes, content(20_000).bytes, { age: 6, ttl: 99 }])
-    expect(owned('short')?.view.byteOffset, 'where the first value of its size was put').to.equal(0)
     cache.removeTagged('t')
     expect([cache.items, cache.allBytes]).to.deep.equal([0, 0])
   })

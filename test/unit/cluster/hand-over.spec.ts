@@ -73,6 +73,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
       self: 'me',
       view: {
         ids: ['me', 'a', 'b', 'c'],
+        hasSeveralKeepers: true,
         get: () => undefined,
         rings: () => undefined,
         placement: (key: string) => key.startsWith('nobody') ? [] : key.startsWith('me') ? ['me'] : [key[0]]
