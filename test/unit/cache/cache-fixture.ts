@@ -83,7 +83,7 @@ function note (key: string): string {
 }
 
 /** The owners of places on the ring, by the keys that are there. */
-export function ownerAt (owner: (key: string) => string | undefined): Ring['ownerAt'] {
+function ownerAt (owner: (key: string) => string | undefined): Ring['ownerAt'] {
   return place => owner(stored.get(place) as string)
 }
 
