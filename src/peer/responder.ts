@@ -338,10 +338,11 @@ export class ServedGets {
   /** Where there is nothing to cancel any more, the answer crossed the frame that does on its way. */
   cancel (id: number): void {
     const { outbox, replies } = this.#init
-    const reason = new AbortError('nobody waits for the value any more')
-    this.#callers.get(id)?.abort(reason)
+    // made only where it is needed: an error costs a hundred times as much as the frame, of which a peer may send thousands
+    const reason = (): Error => new AbortError('nobody waits for the value any more')
+    this.#callers.get(id)?.abort(reason())
     // for its id is taken until it is answered
-    if (outbox.frames.drop(id)) replies.fail(id, reason)
+    if (outbox.frames.drop(id)) replies.fail(id, reason())
   }
 
   #get (id: number, key: string, question: Question): void {
