@@ -265,6 +265,8 @@ export class OwnLoads<V> {
       this.takenOver++
       return second
     }
+    // 1. the others are asked whether a second copy counts; 2. its owner is given up, one of many on a machine; 3. the copy is this member's own now, or waits for the next owner
+    if (here instanceof Promise && peers.owner(key) !== owner) return this.#run(key, flight, offeredBy, why)
     // asked for while the load runs
     const footing = isStandIn ? this.#footing(owner) : undefined
     try {

@@ -421,4 +421,28 @@ describe('a member that stands in for a silent owner, in a group with second cop
     heard.resolve(true)
     expect(await answer).to.include({ mayKeep: false })
   })
+
+  for (const [then, ring] of [['it owns the key', ['b']], ['another dead member owns the key', ['c', 'b']]] as const) {
+    it(`answers with its own second copy also where the owner is given up while it asks the others what was removed, and ${then}`, async () => {
+      const net = new GroupNetwork('a', 'b', 'c')
+      const node = net.node('b')
+      const b = node.group({ copies: 2 })
+      const group = node.cacheGroup as CacheGroup<unknown>
+      const bond = new Bond(new Lease('a', net.clock.now() + LEASE))
+      group.keepSecond({ key: 'k', bytes: group.encoder.encode('k', 'copied'), ttl: 60_000, age: 0, tags: [] }, group.format, bond, false)
+      for (const name of ['a', 'c']) net.loseTouch(name)
+      await net.clock.advance(LEASE)
+      const [asked, heard] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()]
+      node.hearAll = () => {
+        asked.resolve()
+        return heard.promise
+      }
+      const value = b.get('k')
+      await asked.promise
+      bond.isSafe = true
+      net.setRing([...ring], 'b')
+      heard.resolve(true)
+      expect([await value, b.stats().loads]).to.deep.equal(['copied', 0])
+    })
+  }
 })
