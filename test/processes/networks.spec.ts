@@ -198,6 +198,8 @@ describe('hosts whose network goes wrong under way', function () {
     const [near, far] = [lan.addHost(lan.addSwitch()), lan.addHost(lan.addSwitch())]
     const workers = await startOn([near, near, far, far])
     const left = workers.slice(0, 2)
+    // each asks all others, and keeps no copy: a member that was only heard of would first be dialled in vain, which takes five seconds by itself
+    await Promise.all(workers.map(worker => worker.call('located', ['k0'])))
     await Promise.all(left.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: 50 })))
     lan.cut(1)
     await until(async () => (await Promise.all(left.map(worker => worker.call('members')))).every(seen => seen.length === left.length), { timeout: 30_000, what: 'the others are given up' })
