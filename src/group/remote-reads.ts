@@ -174,8 +174,7 @@ export class RemoteReads<V> {
     const { peers } = this.#init
     if (isLoadFailure(failure) || turn === MAX_ASKED) return undefined
     if (turn > 1 && peers.members.includes(member)) return isGone(failure) || isWithoutGroup(failure) ? peers.after(key, member) : undefined
-    const owner = peers.owner(key)
-    return owner === member ? peers.after(key, member) : owner
+    return inPlaceOf(member, key, peers)
   }
 
   /** Whether a get goes on elsewhere after a member's failure: returns the failure, or throws what ends the get. */
@@ -219,8 +218,14 @@ function traced (receiver: Receiver): Receiver {
   }
 }
 
-/** Whether its process is, for certain. */
-function isGone (failure: Error): boolean {
+/** Who answers for a key in place of a member that cannot: its successor, or the new owner if the ring has changed meanwhile. */
+export function inPlaceOf (member: string, key: string, peers: Pick<Peers, 'owner' | 'after'>): string | undefined {
+  const owner = peers.owner(key)
+  return owner === member ? peers.after(key, member) : owner
+}
+
+/** Whether the process that was asked has ended for certain. */
+export function isGone (failure: unknown): boolean {
   return failure instanceof PeerUnreachableError && failure.refused
 }
 

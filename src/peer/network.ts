@@ -309,11 +309,11 @@ export class Peer implements Other {
   }
 
   /** As {@link ask}, with a promise. See {@link Other.fetch}. */
-  fetch (group: string, key: string, ask: Ask, { timeout, caller }: FetchOptions = {}): Promise<Value | undefined> {
+  fetch (group: string, key: string, ask: Ask, { timeout, caller, waits = timeout === undefined ? undefined : 'briefly' }: FetchOptions = {}): Promise<Value | undefined> {
     const cancellation = new Cancellation()
     caller?.whenAborted(reason => { cancellation.abort(reason) })
     const answer = new Promise<Value | undefined>((resolve, reject) => {
-      this.ask(group, key, ask, { answered: resolve, failed: reject, whenAborted: callback => { cancellation.whenAborted(callback) }, waits: timeout === undefined ? undefined : 'briefly' })
+      this.ask(group, key, ask, { answered: resolve, failed: reject, whenAborted: callback => { cancellation.whenAborted(callback) }, waits })
     })
     return this.#within(timeout, answer, cancellation)
   }

@@ -85,6 +85,8 @@ export interface RequestOptions {
 export interface FetchOptions extends RequestOptions {
   /** On whose behalf: when it is aborted, the peer is told that nobody wants the value any more. */
   caller?: Abortable | undefined
+  /** See {@link Receiver.waits}. @default 'briefly' with a `timeout` */
+  waits?: Receiver['waits']
 }
 
 export interface CallOptions extends RequestOptions {

@@ -127,6 +127,36 @@ describe('a get', () => {
     expect(net.requests).to.deep.equal(['a→x get k'])
   })
 
+  it('is loaded once when a member passes it on to an owner that is gone', async () => {
+    const net = new GroupNetwork('x', 'b', 'former', 'a')
+    net.node('x').isUp = false
+    for (const name of ['b', 'former', 'a']) net.node(name).group()
+    net.setRing(['former', 'a'], 'a')
+    expect(await Promise.all(['a', 'b'].map(async name => net.node(name).handle.get('k')))).to.deep.equal(['k from b', 'k from b'])
+    expect(net.requests).to.have.members(['a→former get k', 'former→x forwarded k', 'former→b forwarded k', 'b→x get k'])
+  })
+
+  it('is loaded by the new owner when a member passes it on to an owner that is given up meanwhile', async () => {
+    const net = new GroupNetwork('x', 'b', 'former', 'a')
+    for (const name of ['x', 'b', 'former', 'a']) net.node(name).group()
+    net.setRing(['former', 'a'], 'a')
+    net.beforeWork = (_from, to) => {
+      if (to !== 'x') return
+      net.loseTouch('x')
+      for (const name of ['b', 'former']) net.setRing(['b', 'former', 'a'], name)
+    }
+    expect(await net.node('a').handle.get('k')).to.equal('k from b')
+  })
+
+  it('is loaded by the member that passes it on when the successor is silent as well', async () => {
+    const net = new GroupNetwork('x', 'y', 'former', 'a')
+    net.node('x').isUp = false
+    net.loseTouch('y')
+    for (const name of ['former', 'a']) net.node(name).group()
+    net.setRing(['former', 'a'], 'a')
+    expect(await net.node('a').handle.get('k')).to.equal('k from former')
+  })
+
   it('does not hang and loads once when two nodes disagree about the owner', async () => {
     const net = new GroupNetwork('a', 'b')
     const { load, calls, resolve } = gate()
