@@ -77,7 +77,7 @@ export class RingCore {
     this.#init = init
     const { self: { id: self }, clock, random, groups, network: { log } } = init
     const mayJoin = (id: string): boolean => init.mayJoin?.(id) !== false && !this.network.peer(id).isRefused
-    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, mayJoin, onMember: (kind, member) => { this.#onMember(kind, member) }, onRing: () => { this.#onRing() } })
+    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, mayJoin, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() } })
     const { view } = this.roster
     this.network = new Network({
       ...init.network,
@@ -188,13 +188,13 @@ export class RingCore {
     this.network.forgive()
   }
 
-  #onMember (kind: 'join' | 'leave' | 'fail', member: Member): void {
+  #onMember (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void {
     this.names.check()
     if (kind === 'join') {
       this.coherence.onJoin(member.peerId.toString())
       // what becomes its own may be answered from here only while there is contact with it
       void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
-    } else this.#lose(member.peerId, kind)
+    } else this.#lose(member.peerId, kind === 'leave' || hasEnded)
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }
@@ -203,10 +203,12 @@ export class RingCore {
    * From now on a member is told of nothing, although its streams may be open still: 1. it is taken for dead,
    * being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. One that leaves may be asked once
    * more, for it loads what it was asked for; who waits for one that was given up goes elsewhere.
+   *
+   * @param isCertain - it has left, or its process has ended: gets need not wait until the other members have given it up, too
    */
-  #lose (peer: PeerId, how: 'leave' | 'fail'): void {
+  #lose (peer: PeerId, isCertain: boolean): void {
     const id = peer.toString()
-    this.network.peer(peer).endStreams(how === 'leave' ? new ConnectionLostError('it left the ring') : new PeerUnreachableError(id, 'it was given up'))
+    this.network.peer(peer).endStreams(isCertain ? new ConnectionLostError('it left the ring') : new PeerUnreachableError(id, 'it was given up'))
     this.coherence.onLost(id)
   }
 

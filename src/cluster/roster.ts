@@ -15,7 +15,8 @@ export interface RosterInit {
   self: MemberRecord
   clock: Clock
   groups: ReadonlyMap<string, GroupServer>
-  onMember: (kind: 'join' | 'leave' | 'fail', member: Member) => void
+  /** @param hasEnded - see {@link MemberChange.hasEnded} */
+  onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
   /** This node has each group; see store-groups.ts. @default false */
   isStore?: boolean | undefined
@@ -74,9 +75,9 @@ export class Roster {
   }
 
   /** Takes in what the membership has found. */
-  apply ({ kind, member: record }: MemberChange): void {
+  apply ({ kind, member: record, hasEnded }: MemberChange): void {
     if (kind === 'leave' || kind === 'fail') {
-      this.drop(record.id, kind)
+      this.drop(record.id, kind, hasEnded)
       return
     }
     if (this.isExcluded(record.id)) return
@@ -119,10 +120,10 @@ export class Roster {
     this.#ringChanged()
   }
 
-  drop (id: string, kind: 'leave' | 'fail'): void {
+  drop (id: string, kind: 'leave' | 'fail', hasEnded = false): void {
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
-    this.#init.onMember(kind, removed.member)
+    this.#init.onMember(kind, removed.member, hasEnded)
     // who says goodbye has owned nothing for a while
     if (removed.ringChanged) this.#ringChanged()
   }

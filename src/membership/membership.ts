@@ -280,7 +280,7 @@ export class Membership {
       random,
       get: id => this.#table.get(id),
       size: () => this.#table.presentCount,
-      onDead: id => { this.#verdicts.dead(id) },
+      onDead: id => { this.#verdicts.dead(id, true) },
       onUnreachable: id => { void this.#detector.probe(id) }
     })
   }

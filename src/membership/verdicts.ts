@@ -13,6 +13,8 @@ import type { Timing } from '../interface/groupcache.js'
 export interface MemberChange {
   kind: 'join' | 'leave' | 'fail' | 'update'
   member: MemberRecord
+  /** With 'fail': its host refuses connections, and no other member hears it. Otherwise it may only be silent. */
+  hasEnded?: true
 }
 
 export interface VerdictsInit {
@@ -73,10 +75,10 @@ export class Verdicts {
 
   /** Takes a member's word for what it says of itself. @returns whether that member was not known */
   takeOwnWord (record: MemberRecord): boolean {
-    return this.#take(record, true)
+    return this.#take(record, { isOwnWord: true })
   }
 
-  #take (record: MemberRecord, isOwnWord = false): boolean {
+  #take (record: MemberRecord, { isOwnWord = false, hasEnded = false } = {}): boolean {
     const { table, clock, detector, notices, strangers, onChange } = this.#init
     // this node knows nobody yet
     if (isOwnWord && isPresent(record) && table.presentCount <= 1) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
@@ -101,7 +103,7 @@ export class Verdicts {
     } else if (was && !is) {
       detector.order.delete(record.id)
       this.#accusers.forget(record.id)
-      onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record })
+      onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record, ...hasEnded ? { hasEnded } : {} })
     } else if (is) {
       onChange({ kind: 'update', member: record })
     }
@@ -206,13 +208,13 @@ export class Verdicts {
     if (this.#suspicions.accuse(id, self, detector.awake.now())) publish(news)
   }
 
-  /** A member is gone for certain. */
-  dead (id: string): void {
+  /** This node gives a member up, and tells the others. @param hasEnded - see {@link MemberChange.hasEnded} */
+  dead (id: string, hasEnded = false): void {
     const { table, notices } = this.#init
     const record = table.get(id)
     if (record === undefined || !isPresent(record)) return
     const news: MemberRecord = { ...record, state: 'dead' }
-    this.#take(news)
+    this.#take(news, { hasEnded })
     notices.post(news, table.presentCount)
   }
 

@@ -1,5 +1,5 @@
 // In virtual time: what waits for an owner that is frozen goes on when that one is given up, not when a dial to it has timed out, and is
-// mostly loaded once.
+// mostly loaded once. What waits for a killed owner goes on at once.
 
 import { expect } from 'chai'
 import { LEASE, MAX_STANDSTILL, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../src/constants.js'
@@ -118,6 +118,27 @@ describe(`beside an owner that is frozen, in virtual time, seeds from ${FIRST_SE
       expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`).to.be.at.most(LEASE + toldAgain + MOMENT)
       expect((await setsBesideFrozen(seed, true, 'all')).took, `of its own keys, seed ${seed}`).to.be.at.most(LEASE + MAX_STANDSTILL)
       expect((await setsBesideFrozen(seed, false, 'owner')).took, `seed ${seed}`).to.be.at.most(50)
+    }
+  })
+})
+
+describe(`beside an owner that is killed, in virtual time, seeds from ${FIRST_SEED} on,`, function () {
+  this.timeout(600_000)
+  it('gets do not wait for the others to give it up, and are one load', async () => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+      for (const after of [0, 2, 4, 6, 8, 10]) {
+        const cluster = new CalmCluster(seed, { hot: false })
+        const [killed, ...asking] = cluster.nodes
+        cluster.start(...cluster.nodes)
+        await cluster.run(WARM_UP)
+        const key = KEYS.find(key => killed.core.view.owner(key) === killed.id) ?? ''
+        killed.crash()
+        await cluster.run(after)
+        const begin = cluster.now
+        await cluster.done(Promise.all(asking.map(node => node.group.get(key))))
+        expect(cluster.now - begin, `seed ${seed}, begun ${after} ms after`).to.be.below(MOMENT / 3)
+        expect(cluster.origin.loads, `seed ${seed}, begun ${after} ms after`).to.have.length(1)
+      }
     }
   })
 })
