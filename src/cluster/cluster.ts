@@ -142,7 +142,7 @@ export class Cluster {
         log,
         onSilent: peer => { void this.#passage.look(peer) },
         // who listens nowhere, or is no member here, is not meant to be reached
-        onApart: (id, via) => { if ((this.view.get(id)?.multiaddrs.length ?? 0) > 0) this.#warnings.apart(this.#party(id), this.#party(via)) }
+        onApart: (id, via) => { if ((this.view.get(id)?.multiaddrs.length ?? 0) > 0) this.#warnings.apart(this.#party(id), this.#party(via), this.#dialler.hangsUp(peerIdOf(id))) }
       }
     })
     const { view, network, peers, roster } = this.core

@@ -5,7 +5,7 @@ import { ConnectionLostError, HandshakeRefusedError, PeerUnreachableError } from
 import { firstOf } from '../flight/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from './addresses.js'
 import { hangUp } from '../libp2p/yamux.js'
-import { isRefusal, refusalReason, withoutOwnAnswers } from '../libp2p/error-texts.js'
+import { isHangUp, isRefusal, refusalReason, withoutOwnAnswers } from '../libp2p/error-texts.js'
 import { isIn, isLoopback, isPrivate } from '../libp2p/ip-ranges.js'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -41,6 +41,8 @@ export class Dialler {
 
   /** By peer id, where its last connection led to, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
+  /** By peer id, whether the last attempt that failed did so because the other end hung up. At most MAX_MEMBERS. */
+  readonly #hangUps = new Map<string, boolean>()
 
   constructor (init: DiallerInit) {
     this.#init = init
@@ -73,6 +75,7 @@ export class Dialler {
       try {
         return await openOn(connection, protocol, timeout, signal)
       } catch (err) {
+        this.#noteFailure(peer, err)
         const { name } = err as Error
         const isClosing = name === CLOSING
         if (FINAL.has(name) || left === 0 || (hasFailed && !isClosing)) throw err
@@ -96,6 +99,15 @@ export class Dialler {
   triedAt (peer: PeerId): string | undefined {
     const [first] = this.#order.sort(this.#init.addressesOf(peer))
     return first === undefined ? undefined : hostAndPort(first)
+  }
+
+  /** Whether the last failure to reach a peer was none of the network: the other end took the connection, and closed it. */
+  hangsUp (peer: PeerId): boolean {
+    return this.#hangUps.get(peer.toString()) === true
+  }
+
+  #noteFailure (peer: PeerId, err: unknown): void {
+    putLast(this.#hangUps, peer.toString(), isHangUp(err), MAX_MEMBERS)
   }
 
   isConnected (peer: PeerId): boolean {
@@ -145,6 +157,7 @@ export class Dialler {
     events.addEventListener('connection:open', onOpen)
     this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)).then(first.resolve, (err: unknown) => {
       if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
+      this.#noteFailure(peer, err)
       first.reject(err)
     })
     try {

@@ -6,13 +6,17 @@ import { expect } from 'chai'
 import * as lp from 'it-length-prefixed'
 import { bootstrap } from '../../src/index.js'
 import { MAX_FORGIVEN_OFFENCES, MAX_PEER_CONNECTIONS, MAX_PEER_STREAMS } from '../../src/constants.js'
+import { hostAndPort } from '../../src/peer/addresses.js'
 import { encodeRecord } from '../../src/peer/member-news.js'
+import { Fleeting } from '../../src/security/cluster-security.js'
 import { addressOf, keyOwnedBy, startCluster, startManual, startNode, stopNodes } from '../support/nodes.js'
+import { patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 import type { MemberRecord } from '../../src/membership/member-record.js'
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
 
 const RPC = '/groupcache/default/rpc/1.0.0'
 const TABLES = '/groupcache/default/members/1.0.0'
@@ -64,6 +68,24 @@ describe('a member that goes on breaking the rules', () => {
     await until(() => victim.libp2p.getConnections(offender.peerId).length > 0, { timeout: 20_000, what: 'it is connected again' })
     expect(await groups[0].get(theirs)).to.equal(`value of ${theirs}`)
     expect(warned.filter(message => message.includes('firewall'))).to.deep.equal([])
+  })
+
+  it('blames no firewall when its connections are closed before their handshake', async function () {
+    this.timeout(300_000)
+    const [victim, , offender] = await startCluster(3) as [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
+    const apart = (): string[] => warned.filter(message => message.startsWith(`n2 cannot reach n0 at ${hostAndPort(victim.multiaddrs[0] as Multiaddr)}`))
+    // as when a host has made too many connections that came to nothing
+    let isShut = false
+    const restore = patch(Fleeting, 'mayTry', mayTry => function (host) { return !isShut && mayTry.call(this, host) })
+    try {
+      for (let i = 0; i < MAX_FORGIVEN_OFFENCES; i++) await offend(offender, victim)
+      isShut = true
+      await offend(offender, victim)
+      await until(() => apart().length > 0, { timeout: 60_000, what: 'the warning' })
+    } finally {
+      restore()
+    }
+    expect(apart()[0]).to.include('connections are closed at once').and.include('whether n0 refuses n2').and.not.include('firewall')
   })
 
   it('[long] by naming members that are not there puts none of them on the ring, and is refused when its tables go on', async function () {
