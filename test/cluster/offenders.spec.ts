@@ -76,7 +76,7 @@ describe('a member that goes on breaking the rules', () => {
     const apart = (): string[] => warned.filter(message => message.startsWith(`n2 cannot reach n0 at ${hostAndPort(victim.multiaddrs[0] as Multiaddr)}`))
     // as when a host has made too many connections that came to nothing
     let isShut = false
-    const restore = patch(Fleeting, 'mayTry', mayTry => function (host) { return !isShut && mayTry.call(this, host) })
+    const restore = patch(Fleeting, 'mayTry', mayTry => function (this: Fleeting, host) { return !isShut && mayTry.call(this, host) })
     try {
       for (let i = 0; i < MAX_FORGIVEN_OFFENCES; i++) await offend(offender, victim)
       isShut = true
