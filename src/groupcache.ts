@@ -4,7 +4,7 @@ import { NotStartedError, serviceCapabilities, serviceDependencies } from '@libp
 import { TypedEventEmitter } from 'main-event'
 import { createHash } from 'node:crypto'
 import { uptime } from 'node:os'
-import { join } from 'node:path'
+import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { NodeMemory } from './cache/node-memory.js'
 import { pause, systemClock } from './clock.js'
@@ -204,7 +204,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       self: this.peerId.toString(),
       core: this.#cluster.core,
       groups: this.#groups,
-      storage: diskStorage(join(folder, own)),
+      storage: diskStorage(resolve(folder, own)),
       keys,
       hasSearched: () => this.#search.isOver,
       moment: () => ({ time: Date.now(), uptime: 1_000 * uptime() }),

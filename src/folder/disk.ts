@@ -28,11 +28,28 @@ export function diskStorage (folder: string): Storage {
       await mkdir(dirname(join(folder, path)), { recursive: true, mode: 0o700 })
       await appendFile(join(folder, path), bytes, { mode: 0o600 })
     },
+    async mark (name) {
+      await appendFile(join(folder, name), '', { mode: 0o600 })
+      await syncNames(folder)
+    },
     async rename (from, to) {
       await rename(join(folder, from), join(folder, to))
     },
     async remove (path) {
       await rm(join(folder, path), { recursive: true, force: true })
     }
+  }
+}
+
+/** Codes of systems that cannot sync a folder: Windows, and some network and FUSE file systems. */
+const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS']
+
+/** Resolves when the disk has the names of the files in a folder. */
+async function syncNames (folder: string): Promise<void> {
+  try {
+    const handle = await open(folder)
+    await handle.sync().finally(() => handle.close())
+  } catch (err) {
+    if (!NO_SYNC.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
   }
 }

@@ -43,8 +43,10 @@ export interface KeptValuesInit {
   removals: () => Pick<Testament, 'removals' | 'completeFor'>
   /** Whether a key is this process's own. */
   isOwn: (key: string, group: string) => boolean
-  /** Takes values of a group in, as from a former owner. @param heard - the removals that they have outlived */
-  take: (group: string, format: string, values: readonly SentValue[], heard: ReadonlySet<Ticket>) => Promise<void>
+  /** Resolves when all members have told this process what it missed. @returns false = some have not */
+  mayTake: () => Promise<boolean>
+  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. @param heard - the removals that they have outlived */
+  take: (group: string, format: string, values: readonly SentValue[], heard: ReadonlySet<Ticket>) => void
   /** By clocks that go on while nobody runs. */
   moment: () => Moment
   clock: Clock
@@ -89,13 +91,23 @@ export class KeptValues {
     await this.#orWarn('keeps no values', async () => {
       const before = await this.#lives()
       this.#began = nextNumber(before)
-      await this.#init.storage.append(aliveName(this.#life), new Uint8Array())
+      await this.#mark()
       const ended = before.filter(isEnded)
       this.#estate = ended.length === 0 ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // those that were there before
       for (const group of this.#init.groups.keys()) this.restore(group)
     })
+  }
+
+  /** Without a mark, the values of earlier processes have to go: 1. the disk is full; 2. this process removes a value, and ends without a trace; 3. the next one finds the old value. */
+  async #mark (): Promise<void> {
+    try {
+      await this.#init.storage.mark(aliveName(this.#life))
+    } catch (err) {
+      await this.#removeOlder()
+      throw err
+    }
   }
 
   /** A member has come, has left, or was given up. */
@@ -149,15 +161,19 @@ export class KeptValues {
     const { storage, keys, take, isOwn, moment, clock } = this.#init
     if (!life.groups.includes(group)) return
     const heard = new Set(life.removals.map(({ ticket }) => ticket))
-    const elapsed = elapsedSince(life.at, moment())
+    // a ttl goes on while the file is written, while nobody runs, and while the file is read
+    const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
     let format: string | undefined
     for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
       format ??= records.shift() as string
-      while (records.length > 0 && !this.#isOver) {
+      while (records.length > 0) {
+        const mayTake = await this.#init.mayTake()
+        if (this.#isOver) return
+        const elapsed = clock.now() - writtenAt
         const values = (records.splice(0, AT_ONCE) as Array<[string, Uint8Array, number, number, string[]]>)
           .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
           .filter(value => value.ttl > 0 && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-        if (values.length > 0) await take(group, format, values, heard)
+        if (mayTake && values.length > 0) take(group, format, values, heard)
         await untilNextRound(clock)
       }
     }
@@ -257,10 +273,11 @@ export class KeptValues {
       const part = partName(this.#life)
       try {
         const unsure = [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
+        const writtenAt = clock.now()
         const groups = unsure.length === 0 ? await this.#write(part, end, maxBytes) : []
         const lost = Array.from(this.#lost, ([id, at]) => [id, clock.now() - at] as const)
         const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
-        await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, ...removals(), groups, at: moment() } satisfies Testament)
+        await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, ...removals(), groups, writtenFor: clock.now() - writtenAt, at: moment() } satisfies Testament)
         await about.end()
         const ended = nextNumber(await this.#lives())
         await storage.rename(part, endedName({ ...this.#life, ended }))

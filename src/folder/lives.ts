@@ -28,6 +28,8 @@ export interface Testament {
   readonly completeFor: number
   /** Groups of which it left values. */
   readonly groups: readonly string[]
+  /** Milliseconds before its end when it began to write them: their ttls count from then. Absent = 0. */
+  readonly writtenFor?: number
   /** When it stopped. */
   readonly at: Moment
 }

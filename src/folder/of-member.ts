@@ -24,9 +24,9 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
     holdSince: elapsed => { coherence.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.owner(key, group) === init.self,
-    take: async (group, format, values, heard) => {
+    mayTake: () => coherence.mayTakeOver(),
+    take: (group, format, values, heard) => {
       const { takeOverCheck } = coherence
-      if (!await coherence.mayTakeOver()) return
       for (const value of values) if (takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, value.key, value.tags)) groups.get(group)?.takeOver(value, format)
     }
   })

@@ -22,6 +22,8 @@ export interface Storage {
   list (): Promise<string[]>
   read (path: string): AsyncIterable<Uint8Array>
   append (path: string, bytes: Uint8Array): Promise<void>
+  /** Makes an empty file in the folder itself, which is still there after a loss of power. */
+  mark (name: string): Promise<void>
   rename (from: string, to: string): Promise<void>
   /** With all that is in it. It need not be there. */
   remove (path: string): Promise<void>

@@ -22,6 +22,10 @@ export class MemoryStorage implements Storage {
     this.files.set(path, Buffer.concat([this.files.get(path) ?? new Uint8Array(), bytes]))
   }
 
+  mark (name: string): Promise<void> {
+    return this.append(name, new Uint8Array())
+  }
+
   async rename (from: string, to: string): Promise<void> {
     for (const [path, bytes] of [...this.files]) {
       if (!path.startsWith(`${from}/`)) continue

@@ -57,6 +57,9 @@ export class SimMachine {
           await files.append(path, part)
         }
       },
+      mark (name) {
+        return this.append(name, new Uint8Array())
+      },
       async rename (from, to) {
         await wait()
         await files.rename(from, to)

@@ -1,8 +1,10 @@
 import { expect } from 'chai'
+import { pause } from '../../../src/clock.js'
 import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/constants.js'
 import { KeptValues } from '../../../src/folder/kept-values.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { MemoryStorage } from '../../support/memory-storage.js'
+import { patch } from '../../support/patch.js'
 import type { Announced } from '../../../src/wire/removal.js'
 
 const HOUR = 3_600_000
@@ -22,6 +24,8 @@ class Machine {
   readonly tells = new Map<string, boolean>()
   /** Runs while one of them tells. */
   meanwhile: (id: string) => Promise<unknown> = async () => {}
+  /** Runs before each lot of values is taken up. */
+  beforeTaking: () => Promise<unknown> = async () => {}
 
   start (values: Record<string, string> = {}, { removals = [], isOwn = () => true, self = `p${++this.#count}` }: { removals?: Announced[], isOwn?: (key: string) => boolean, self?: string } = {}): Process {
     this.alive.add(self)
@@ -62,7 +66,11 @@ class Process {
       holdSince: () => {},
       removals: () => ({ removals, completeFor: Infinity }),
       isOwn,
-      take: async (_group, _format, values) => { for (const { key, bytes } of values) this.values.set(key, Buffer.from(bytes).toString()) },
+      mayTake: async () => {
+        await machine.beforeTaking()
+        return true
+      },
+      take: (_group, _format, values) => { for (const { key, bytes } of values) this.values.set(key, Buffer.from(bytes).toString()) },
       moment: () => ({ time: now(), uptime: now() }),
       clock,
       warn: message => { warnings.push(message) }
@@ -117,6 +125,47 @@ describe('values in a folder', () => {
     await (await machine.start({ short: '1', long: '2' }).run()).stop()
     await machine.clock.advance(2 * HOUR)
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['long'])
+  })
+
+  it('are gone when their ttl has ended while they were written', async () => {
+    const process = await machine.start({ short: '1', long: '2' }).run()
+    const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
+      if (!path.endsWith('/about')) await machine.clock.advance(2 * HOUR)
+      await append.call(this, path, bytes)
+    })
+    await process.stop().finally(restore)
+    expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['long'])
+  })
+
+  it('are gone when their ttl has ended while they were read', async () => {
+    await (await machine.start({ short: '1', long: '2' }).run()).stop()
+    await machine.clock.advance(HOUR - 5_000)
+    machine.beforeTaking = () => pause(machine.clock, 10_000)
+    expect([...(await machine.start().run(20_000)).values.keys()]).to.deep.equal(['long'])
+  })
+
+  it('are read no further when the process stops', async () => {
+    await (await machine.start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, 'x'.repeat(200_000)]))).run()).stop()
+    const process = machine.start()
+    let pieces = 0
+    const restore = patch(MemoryStorage, 'read', read => async function * (this: MemoryStorage, path) {
+      for await (const piece of read.call(this, path)) {
+        pieces++
+        yield piece
+      }
+    })
+    machine.beforeTaking = () => process.stop()
+    await process.run().finally(restore)
+    expect(pieces, 'of 4,000').to.be.within(1, 1_000)
+  })
+
+  it('do not come back after a process that found the disk full, and left no mark', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    machine.storage.failure = new Error('ENOSPC: no space left on device')
+    await (await machine.start({}, { removals: [removal('a')] }).run()).stop()
+    machine.storage.failure = undefined
+    expect((await machine.start().run()).values.size).to.equal(0)
+    expect(machine.warnings).to.deep.equal(['keeps no values: ENOSPC: no space left on device'])
   })
 
   it('do not come back when a process that lived on removed them', async () => {
