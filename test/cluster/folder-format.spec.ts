@@ -1,0 +1,60 @@
+// What users have stored opens in every later release. The folders in test/vectors/ were written by the first release of their format, and are never written again:
+// a new format gets a new folder beside them.
+
+import { expect } from 'chai'
+import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { bytes, json } from '../../src/index.js'
+import { startNode, stopNodes } from '../support/nodes.js'
+import { until } from '../support/until.js'
+
+const SECRET = 'the secret of a test vector'
+const CENTURY = 100 * 365 * 24 * 3_600_000
+/** By key. `tagged` has the tag "tag", and `timed` had a ttl of a century. */
+const KINDS: Record<string, unknown> = {
+  row: { id: 7, name: 'Zoë', price: 1.5, at: new Date(0), parts: [1, null, true] },
+  map: new Map([[1, new Set(['a'])]]),
+  big: 2n ** 70n,
+  buffer: Buffer.from('bytes'),
+  nothing: null,
+  'ключ with a blank\n': '',
+  tagged: 'tagged',
+  timed: 'timed'
+}
+/** It lies in two parts of its file. */
+const LONG = Uint8Array.from({ length: 270_000 }, (_, i) => i % 251)
+
+describe('a folder of format 1', () => {
+  let folder: string
+  beforeEach(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-format-')) })
+  afterEach(async () => {
+    await stopNodes()
+    await rm(folder, { recursive: true })
+  })
+
+  const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../vectors/${name}`, import.meta.url)), folder, { recursive: true })
+
+  for (const [name, options] of [['folder-1', {}], ['folder-1-secret', { secret: SECRET }]] as const) {
+    it(`has its values, tags and ttls: ${name}`, async () => {
+      await copy(name)
+      const node = await startNode({ cluster: 'vector', folder, ...options })
+      const kinds = node.group('kinds')
+      const texts = node.group('in/JSON', { codec: json() })
+      await until(() => kinds.stats().items === Object.keys(KINDS).length && texts.stats().items === 1, { what: 'all values are taken up' })
+      expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
+      expect(await texts.get('list')).to.deep.equal([1, { a: 'b' }])
+      expect((await kinds.getEntry('timed'))?.ttl).to.be.within(CENTURY / 2, CENTURY)
+      await kinds.removeByTag('tag')
+      expect(await kinds.getMany(['tagged', 'timed'])).to.deep.equal([undefined, 'timed'])
+    })
+  }
+
+  it('has a value that is longer than a part of its file', async () => {
+    await copy('folder-1')
+    const long = (await startNode({ cluster: 'vector', folder })).group('long', { codec: bytes() })
+    await until(() => long.stats().items === 1, { what: 'the value is taken up' })
+    expect(Buffer.compare(await long.get('long') ?? new Uint8Array(), LONG)).to.equal(0)
+  })
+})
