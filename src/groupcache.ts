@@ -460,12 +460,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async #leave (): Promise<void> {
+    this.#stopBy = systemClock.now() + this.#handOver.timeout
+    // what a process has not taken up from its folder is lost, and under `node --watch` one may live for a moment only
+    if (this.#kept !== undefined) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
     this.#search.stop()
     this.#isLeaving = true
-    this.#stopBy = systemClock.now() + this.#handOver.timeout
     clearTimeout(this.#keepersTimer)
     await this.#sources.stop()
-    await Promise.all([this.#giveDay(), this.#cluster.leave(this.#handOver)])
+    await Promise.all([this.#giveDay(), this.#cluster.leave(this.#kept === undefined ? this.#handOver : { ...this.#handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) })])
   }
 
   /** Another member tells from now on what this one did in the last day: after a deploy no other is left that was there. */

@@ -1,6 +1,7 @@
 // The options of a node, checked, with their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
+import { homedir } from 'node:os'
 import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_BYTES, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_STANDSTILL } from './constants.js'
 import { bootstrap } from './discovery/bootstrap.js'
 import { dns } from './discovery/dns.js'
@@ -71,7 +72,8 @@ function folderOption (folder: unknown): string | undefined {
   if (folder !== undefined && (typeof folder !== 'string' || folder === '' || folder.includes('\0'))) {
     throw new InvalidParametersError(`folder: expected the path of a folder, such as /var/cache/shop, got ${show(folder)}`)
   }
-  return folder
+  // no shell has seen a path that comes from code or from a file of settings
+  return folder?.replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
 function weightOption (weight: number | undefined): number {

@@ -378,12 +378,13 @@ export class GroupMemory<V> implements Tenant {
   // ---- storing ----
 
   storeOwned (key: string, content: Content, { keep }: Keep): Entry<V> {
-    const freshUntil = this.#clock.now() + content.ttl
+    const now = this.#clock.now()
+    const freshUntil = now + content.ttl
     // how much it is asked for belongs to the key, not to one of its values
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, undefined, this.#main.demandOf(key))
     if (!keep) return entry
     this.remove(key)
-    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) this.#store(this.#main, key, entry, undefined, this.#isDear(content.took))
+    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) this.#store(this.#main, key, entry, now - (content.age ?? 0), this.#isDear(content.took))
     this.#onOwned?.(key)
     return entry
   }
@@ -665,6 +666,8 @@ export interface Content {
   tags: readonly string[]
   /** Milliseconds that it took to load; absent = it was not loaded here. */
   took?: number
+  /** Milliseconds since it was loaded. @default 0 */
+  age?: number
 }
 
 /** A value as one member sends it to another that is to have it. Its bytes are to be used up in this tick. */

@@ -1,7 +1,8 @@
 // A folder on disk that only its owner can read.
 
-import { appendFile, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
+import { appendFile, mkdir, open, readFile, readdir, readlink, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { thisMachine } from '../cluster/machine.js'
 import type { Storage } from './sealed-file.js'
 
 const READ_BYTES = 256 * 1024
@@ -29,8 +30,14 @@ export function diskStorage (folder: string): Storage {
       await appendFile(join(folder, path), bytes, { mode: 0o600 })
     },
     async mark (name) {
-      await appendFile(join(folder, name), '', { mode: 0o600 })
+      await appendFile(join(folder, name), `process ${process.pid} of ${await pidSpace()}\n`, { mode: 0o600 })
       await syncNames(folder)
+    },
+    async isOrphaned (mark) {
+      // its process may have just stopped in order, or be another user's
+      const text = await readFile(join(folder, mark), 'utf8').catch(() => '')
+      const [, pid, space] = /^process ([1-9]\d{0,8}) of (.+)\n$/.exec(text) ?? []
+      return space === await pidSpace() && !isRunning(Number(pid))
     },
     async rename (from, to) {
       await rename(join(folder, from), join(folder, to))
@@ -51,5 +58,20 @@ async function syncNames (folder: string): Promise<void> {
     await handle.sync().finally(() => handle.close())
   } catch (err) {
     if (!NO_SYNC.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
+  }
+}
+
+/** Names the processes whose pids this one sees: those of its machine, and on Linux of its container. */
+async function pidSpace (): Promise<string> {
+  const container = process.platform === 'linux' ? await readlink('/proc/self/ns/pid').catch(() => `unknown to ${process.pid}`) : 'all'
+  return `${thisMachine()} ${container}`
+}
+
+function isRunning (pid: number): boolean {
+  try {
+    // sends nothing
+    return process.kill(pid, 0)
+  } catch (err) {
+    return (err as NodeJS.ErrnoException).code !== 'ESRCH'
   }
 }

@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../clock.js'
 import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
+import { messageOf } from '../errors.js'
 import { putLast } from '../limits.js'
 import { elapsedSince, Judge, nameOfLife, Removed } from './lives.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
@@ -92,8 +93,8 @@ export class KeptValues {
       const before = await this.#lives()
       this.#began = nextNumber(before)
       await this.#mark()
-      const ended = before.filter(isEnded)
-      this.#estate = ended.length === 0 ? Promise.resolve(NOTHING) : this.#judge()
+      const isCleared = await this.#clearAfterKills(before)
+      this.#estate = isCleared || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // those that were there before
       for (const group of this.#init.groups.keys()) this.restore(group)
@@ -105,8 +106,35 @@ export class KeptValues {
     try {
       await this.#init.storage.mark(aliveName(this.#life))
     } catch (err) {
-      await this.#removeOlder()
+      await this.#removeOlder().catch((cause: unknown) => {
+        throw new Error(`${messageOf(err)}. Empty the folder before a process can use it again: it has values that this one may remove`, { cause })
+      })
       throw err
+    }
+  }
+
+  /**
+   * Where processes were killed and no other one runs, nothing in the folder is of use. It goes now: their marks would else keep all later processes from taking
+   * values up, until one has lived for {@link FOLDER_WINDOW}.
+   *
+   * @returns whether that is so
+   */
+  async #clearAfterKills (lives: readonly Life[]): Promise<boolean> {
+    const unended = lives.filter(life => !isEnded(life))
+    const areOrphaned = await Promise.all(unended.map(life => this.#init.storage.isOrphaned(aliveName(life))))
+    if (unended.length === 0 || areOrphaned.includes(false)) return false
+    await this.#removeKilled(unended)
+    return true
+  }
+
+  async #removeKilled (lives: readonly Life[]): Promise<void> {
+    const { storage } = this.#init
+    // first: without the mark of a process that was killed, what is older would seem to be sound
+    await this.#removeOlder()
+    for (const life of lives) {
+      // it may have been killed while it wrote
+      await storage.remove(partName(life))
+      await storage.remove(aliveName(life))
     }
   }
 
@@ -193,7 +221,8 @@ export class KeptValues {
         const lives = await this.#otherLives()
         // another process may still be writing
         for (const life of lives.filter(isEnded)) if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
-        const ended = [...testaments.values()]
+        // another process may have cleared the folder since the last look
+        const ended = lives.flatMap(life => testaments.get(nameOfLife(life)) ?? [])
         let sound = await this.#soundOf(lives, ended, told)
         // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark shows that it is another one
         if ((await this.#otherLives()).some(life => !lives.some(known => nameOfLife(known) === nameOfLife(life)))) sound = undefined
@@ -235,24 +264,21 @@ export class KeptValues {
 
   /** What was there when this process began is of no use any more when all have had the time to take it up: whatever is removed from then on, they know better. */
   async #clear (): Promise<void> {
-    const { storage, clock, others } = this.#init
+    const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
     if (this.#isOver) return
     await this.#orWarn('cannot clear its folder', async () => {
-      await this.#removeOlder()
-      // not before: without the mark of a process that was killed, what is older would seem to be sound
-      for (const life of await this.#lives()) {
-        if (life.ended !== undefined || life.began >= this.#began || others().includes(life.id)) continue
-        // it may have been killed while it wrote
-        await storage.remove(partName(life))
-        await storage.remove(aliveName(life))
-      }
+      await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
     })
   }
 
-  /** Removes what was left by processes that ended before this one began. */
+  /** Removes what was left by processes that ended before this one began. The oldest goes first: later ones say that it is of no use. */
   async #removeOlder (): Promise<void> {
-    for (const life of (await this.#lives()).filter(isEnded)) if (life.ended < this.#began) await this.#init.storage.remove(endedName(life))
+    for (const path of await this.#older()) await this.#init.storage.remove(path)
+  }
+
+  async #older (): Promise<string[]> {
+    return (await this.#lives()).filter(isEnded).filter(({ ended }) => ended < this.#began).sort((a, b) => a.ended - b.ended).map(endedName)
   }
 
   async #lives (): Promise<Life[]> {
@@ -287,7 +313,8 @@ export class KeptValues {
       }
       // not before: without either of the two nobody would know that this process has lived
       await storage.remove(aliveName(this.#life))
-      await this.#removeOlder()
+      // what this process has left says that these are of no use, so each may go whatever becomes of the others
+      for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
     })
   }
 
@@ -323,7 +350,7 @@ export class KeptValues {
     try {
       await work()
     } catch (err) {
-      this.#init.warn(`${what}: ${err instanceof Error ? err.message : String(err)}`)
+      this.#init.warn(`${what}: ${messageOf(err)}`)
     }
   }
 }

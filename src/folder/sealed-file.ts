@@ -22,8 +22,10 @@ export interface Storage {
   list (): Promise<string[]>
   read (path: string): AsyncIterable<Uint8Array>
   append (path: string, bytes: Uint8Array): Promise<void>
-  /** Makes an empty file in the folder itself, which is still there after a loss of power. */
+  /** Makes a file in the folder itself that stands for this process, and is still there after a loss of power. */
   mark (name: string): Promise<void>
+  /** Whether the process that made a mark has ended for certain. */
+  isOrphaned (mark: string): Promise<boolean>
   rename (from: string, to: string): Promise<void>
   /** With all that is in it. It need not be there. */
   remove (path: string): Promise<void>

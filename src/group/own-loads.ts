@@ -210,9 +210,9 @@ export class OwnLoads<V> {
   }
 
   /** Takes a value over that a former owner brings. @returns whether this node has one then */
-  takeOver ({ key, bytes, ttl, tags }: SentValue): boolean {
+  takeOver ({ key, bytes, ttl, tags, age }: SentValue): boolean {
     if (!this.#init.peers.isOwner(key)) return false
-    if (!this.#isHere(key)) this.#takeOver(key, { bytes, ttl, tags })
+    if (!this.#isHere(key)) this.#takeOver(key, { bytes, ttl, tags, age })
     return true
   }
 

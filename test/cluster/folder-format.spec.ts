@@ -11,6 +11,7 @@ import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 
 const SECRET = 'the secret of a test vector'
+const WRITTEN_BY = Date.UTC(2026, 11, 25, 22, 30)
 const CENTURY = 100 * 365 * 24 * 3_600_000
 /** By key. `tagged` has the tag "tag", and `timed` had a ttl of a century. */
 const KINDS: Record<string, unknown> = {
@@ -37,7 +38,7 @@ describe('a folder of format 1', () => {
   const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../vectors/${name}`, import.meta.url)), folder, { recursive: true })
 
   for (const [name, options] of [['folder-1', {}], ['folder-1-secret', { secret: SECRET }]] as const) {
-    it(`has its values, tags and ttls: ${name}`, async () => {
+    it(`has its values, tags, ttls and ages: ${name}`, async () => {
       await copy(name)
       const node = await startNode({ cluster: 'vector', folder, ...options })
       const kinds = node.group('kinds')
@@ -46,10 +47,21 @@ describe('a folder of format 1', () => {
       expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
       expect(await texts.get('list')).to.deep.equal([1, { a: 'b' }])
       expect((await kinds.getEntry('timed'))?.ttl).to.be.within(CENTURY / 2, CENTURY)
+      expect((await kinds.getEntry('row'))?.age).to.be.above(Date.now() - WRITTEN_BY)
       await kinds.removeByTag('tag')
       expect(await kinds.getMany(['tagged', 'timed'])).to.deep.equal([undefined, 'timed'])
     })
   }
+
+  it('keeps its values through a process that stops at once', async () => {
+    await copy('folder-1')
+    const brief = await startNode({ cluster: 'vector', folder, handOver: { timeout: 60_000 } })
+    brief.group('kinds')
+    await brief.stop()
+    const kinds = (await startNode({ cluster: 'vector', folder })).group('kinds')
+    await until(() => kinds.stats().items === Object.keys(KINDS).length, { what: 'all values are taken up' })
+    expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
+  })
 
   it('has a value that is longer than a part of its file', async () => {
     await copy('folder-1')

@@ -77,6 +77,18 @@ describe('values in a folder, with real processes', function () {
     expect(files.filter(path => /\.values\.\w+\/(?!about$)/.test(path))).to.have.length(1)
   })
 
+  it('are loaded again once after a process was killed, and not at the restart after that', async () => {
+    const some = KEYS.slice(0, 100)
+    const counts: number[] = []
+    for (const end of ['stop', 'kill', 'stop', 'stop'] as const) {
+      const [worker] = await startWorkers(1, { ...options, discovery: [] }) as [WorkerProcess]
+      await worker.call('getAll', some)
+      counts.push(await loads([worker]))
+      await worker[end]()
+    }
+    expect(counts).to.deep.equal([100, 0, 100, 0])
+  })
+
   it('do not come back when a process that lived on has removed them', async () => {
     const [first, second] = await startWorkers(2, { ...options, handOver: { timeout: 60_000, maxBytes: 0 } }) as [WorkerProcess, WorkerProcess]
     await first.call('getAll', KEYS.slice(0, 100))

@@ -3,6 +3,8 @@ import type { Storage } from '../../src/folder/sealed-file.js'
 /** A folder in memory. */
 export class MemoryStorage implements Storage {
   readonly files = new Map<string, Uint8Array>()
+  /** Marks whose processes are known to have ended. */
+  readonly orphaned = new Set<string>()
   /** What is written next fails with it. */
   failure: Error | undefined
 
@@ -24,6 +26,10 @@ export class MemoryStorage implements Storage {
 
   mark (name: string): Promise<void> {
     return this.append(name, new Uint8Array())
+  }
+
+  async isOrphaned (mark: string): Promise<boolean> {
+    return this.orphaned.has(mark)
   }
 
   async rename (from: string, to: string): Promise<void> {

@@ -12,7 +12,7 @@ import { RecentRemovals } from '../../../src/coherence/removal-memory.js'
 import { Standing } from '../../../src/coherence/standing.js'
 import { Heard, TakeOverCheck } from '../../../src/coherence/take-over-check.js'
 import { Flight, Flights } from '../../../src/flight/flights.js'
-import { KeptValues } from '../../../src/folder/kept-values.js'
+import { KeptValues, isLeft } from '../../../src/folder/kept-values.js'
 import { Judge, Removed } from '../../../src/folder/lives.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { Claims } from '../../../src/group/claims.js'
@@ -20,6 +20,7 @@ import { OwnLoads } from '../../../src/group/own-loads.js'
 import { Reach } from '../../../src/membership/reach.js'
 import { Network, Peer } from '../../../src/peer/network.js'
 import { Relay } from '../../../src/peer/relay.js'
+import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
 import { oldBehindFirewalls } from './behind-firewalls.js'
 import { oldAfterLateClear } from './late-clear.js'
@@ -225,6 +226,7 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'removals pass over second copies', kind: 'crashes', apply: missesSeconds },
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
   { name: 'values come back from a folder though a process was killed since', kind: 'restarts', apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
+  { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
   { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
   { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },

@@ -9,6 +9,8 @@ import type { SimClock } from './sim-clock.js'
 export class SimMachine {
   readonly #now: () => number
   readonly #files = new MemoryStorage()
+  /** By mark, whether the process has ended that made it. */
+  readonly #makers = new Map<string, () => boolean>()
   #setBy = 0
   #bootedAt = -1_000_000
   #wasSetBack = false
@@ -38,8 +40,8 @@ export class SimMachine {
   }
 
   /** As a process has the folder, which takes its time, and leaves a thing half done where it is killed. */
-  storageOf (clock: SimClock, random: () => number): Storage {
-    const files = this.#files
+  storageOf (clock: SimClock, random: () => number, isGone: () => boolean): Storage {
+    const [files, makers] = [this.#files, this.#makers]
     const wait = (): Promise<void> => pause(clock, random() ** 4 * 50)
     return {
       async list () {
@@ -58,8 +60,11 @@ export class SimMachine {
         }
       },
       mark (name) {
+        makers.set(name, isGone)
         return this.append(name, new Uint8Array())
       },
+      // one in three runs in a container of its own, where nobody sees whether it has ended
+      isOrphaned: async mark => parseInt(mark) % 3 !== 0 && makers.get(mark)?.() === true,
       async rename (from, to) {
         await wait()
         await files.rename(from, to)

@@ -158,7 +158,7 @@ export class SimNode implements Host {
         self: id,
         core: this.core,
         groups: this.#groups,
-        storage: machine.storageOf(this.clock, random),
+        storage: machine.storageOf(this.clock, random, () => this.isGone),
         keys: [],
         hasSearched: () => this.#hasLooked,
         moment: () => machine.moment(),

@@ -28,6 +28,17 @@ describe('groupcache forget', () => {
     expect((await forget(folder)).out).to.deep.equal([`${folder} has no values any more; 0 stopped processes had left some`])
   })
 
+  it('refuses a folder above or below the one that processes are given, and takes an empty volume', async () => {
+    const own = join(folder, 'shop', '0123456789abcdef')
+    await mkdir(join(folder, 'lost+found'))
+    expect((await forget(folder)).code).to.equal(0)
+    await mkdir(join(own, '1-2.values.abc'), { recursive: true })
+    for (const wrong of [folder, own]) {
+      const { code, err } = await forget(wrong)
+      expect([code, err.join()]).to.deep.equal([2, `groupcache: forget: expected the path that processes are given as \`folder\`, got ${wrong}, which has other things and nothing of a cluster; nothing was deleted`])
+    }
+  })
+
   it('says in one line, with exit code 2, that there is no such folder, or that none was named', async () => {
     const { code, out, err } = await forget(join(folder, 'nowhere'))
     expect([code, out]).to.deep.equal([2, []])

@@ -210,6 +210,40 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
+  it('are kept again from the next process on, where the killed one is known to have ended', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    ;(await machine.start().run()).kill()
+    machine.storage.orphaned.add('3.alive.p2')
+    const next = await machine.start({ b: '2' }).run()
+    expect([...machine.storage.files.keys()]).to.deep.equal(['4.alive.p3'])
+    await next.stop()
+    expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
+    expect(machine.warnings).to.deep.equal([])
+  })
+
+  it('keep the mark of a killed process while another one runs, which may not have met it', async () => {
+    await machine.start().run()
+    ;(await machine.start().run()).kill()
+    machine.storage.orphaned.add('2.alive.p2')
+    await machine.start().run()
+    expect([...machine.storage.files.keys()]).to.include('2.alive.p2')
+  })
+
+  it('do not pile up behind those that cannot be deleted', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    const restore = patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) {
+      if (path.startsWith('1-2.')) throw new Error('EACCES: permission denied')
+      await remove.call(this, path)
+    })
+    try {
+      for (let i = 0; i < 3; i++) await (await machine.start().run()).stop()
+    } finally {
+      restore()
+    }
+    expect(await machine.storage.list()).to.deep.equal(['1-2.values.p1', '7-8.values.p4'])
+    expect(new Set(machine.warnings)).to.deep.equal(new Set(['cannot clear its folder: EACCES: permission denied']))
+  })
+
   it('wait for members that do not tell yet, and are left where one does not remember', async () => {
     const [first, second] = [machine.start({ a: '1' }), machine.start()]
     await Promise.all([first.run(), second.run()])
