@@ -13,7 +13,7 @@ const LONG = '[long]'
 const QUICK = ['simulation', 'smoke', 'cluster', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const ALONE = ['processes']
-/** Installs packages, and takes as long as the rest. */
+/** Installs packages, and takes as long as the rest: so it begins first. */
 const FRAMEWORKS = 'frameworks'
 /** .mocharc.json is for single specs, with tsx. Beside other work, what takes seconds may take a minute. */
 const MOCHA = ['--timeout', '120000', '--forbid-only', '--reporter', 'scripts/short-reporter.cjs']
@@ -37,32 +37,34 @@ const SETS = {
   alone: () => { mocha(ALONE, [], 1) },
   left: () => {
     mocha(QUICK, ['--fgrep', LONG])
-    mocha([...others, FRAMEWORKS])
+    mocha([FRAMEWORKS, ...others])
     SETS.alone()
   },
   all: () => {
-    mocha([...QUICK, ...others, FRAMEWORKS])
+    mocha([FRAMEWORKS, ...QUICK, ...others])
     SETS.alone()
   }
 }
-const USAGE = `node scripts/test.mjs [--jobs N] [what]
+const USAGE = `node scripts/test.mjs [--jobs N] [--part K/N] [what]
   quick       every layer, in some two minutes on two cores; what npm test runs
   rest        what that leaves out and may run beside other work, without ${FRAMEWORKS}
   alone       ${ALONE.join(' and ')}, for a quiet machine
   left        all that quick leaves out
   all         everything; npm run test:all
   FOLDER...   some of ${folders.join(' ')}
-  --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows`
+  --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows
+  --part K/N  of each N files, the Kth only`
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string', default: '3' }, help: { type: 'boolean', default: false } } })
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string', default: '3' }, part: { type: 'string', default: '1/1' }, help: { type: 'boolean', default: false } } })
 const [what = 'quick'] = positionals
 const isSet = Object.hasOwn(SETS, what) && positionals.length < 2
 if (values.help) {
   console.log(USAGE)
   process.exit()
 }
-if (!isSet && !positionals.every(name => folders.includes(name))) {
-  console.error(`cannot run ${positionals.join(' ')}\n${USAGE}`)
+const [part, parts] = values.part.split('/').map(Number)
+if (!(part >= 1 && part <= parts) || (!isSet && !positionals.every(name => folders.includes(name)))) {
+  console.error(`cannot run ${process.argv.slice(2).join(' ')}\n${USAGE}`)
   process.exit(2)
 }
 // so that the compiled files go, too
@@ -73,7 +75,8 @@ else mocha(positionals)
 
 /** Runs the specs of folders. What fails does not keep the next call from running. */
 function mocha (names, options = [], jobs = Number(values.jobs)) {
-  const specs = names.map(name => `${compiled}/test/${name === '.' ? '' : `${name}/**/`}*.spec.js`)
+  const specsIn = name => readdirSync(`${ROOT}${compiled}/test/${name}`, { recursive: name !== '.', encoding: 'utf8' }).filter(file => file.endsWith('.spec.js')).sort().map(file => `${compiled}/test/${name}/${file}`)
+  const specs = names.flatMap(specsIn).filter((_, i) => i % parts === part - 1)
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
   const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...specs], { cwd: ROOT, stdio: 'inherit' })
   if (signal === 'SIGINT') process.exit(INTERRUPTED)

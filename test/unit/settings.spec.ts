@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
+import { homedir } from 'node:os'
 import { DEFAULT_HOT_MAX_ITEMS, DEFAULT_HOT_TTL, DEFAULT_LOAD_TIMEOUT, DEFAULT_MAX_BYTES, DEFAULT_MAX_CONCURRENT_LOADS, DEFAULT_RPC_TIMEOUT, MAX_VALUE_BYTES } from '../../src/constants.js'
 import { show } from '../../src/errors.js'
 import { GroupMemory } from '../../src/cache/group-memory.js'
@@ -118,6 +119,10 @@ describe('the options of a node:', () => {
   check([...nodeRows, ...timingRows], (options: GroupcacheInit & { load?: unknown }) => {
     const { load: _, ...rest } = options !== null && typeof options === 'object' && !Array.isArray(options) ? options : { load: undefined }
     return settingsOf(rest === undefined || typeof options !== 'object' || options === null || Array.isArray(options) ? options : rest)
+  })
+
+  it('a folder that begins with ~ is in the home folder', () => {
+    expect(['~/cache', '~', '~cache', 'a/~/b'].map(folder => settingsOf({ folder }).folder)).to.deep.equal([`${homedir()}/cache`, homedir(), '~cache', 'a/~/b'])
   })
 
   it('a name that is mistyped is refused, with those there are', () => {

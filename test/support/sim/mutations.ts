@@ -218,7 +218,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'a load for the owner of a key joins one that is under way',
     makers: 'others',
-    from: 300,
+    from: 400,
     apply: () => patch(OwnLoads<unknown>, 'loadFor', original => function (this: OwnLoads<unknown>, owner, key, caller, isOld) { return this.forOthers.get(key)?.wait({ caller }) ?? original.call(this, owner, key, caller, isOld) })
   },
   { name: 'what has expired is fresh', makers: 'callers', apply: () => all(patch(GroupMemory<unknown>, 'expire', () => nothing), patch(GroupMemory<unknown>, 'expireTagged', () => nothing)) },
@@ -226,7 +226,7 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'removals pass over second copies', kind: 'crashes', apply: missesSeconds },
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
   { name: 'values come back from a folder though a process was killed since', kind: 'restarts', apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
-  { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
+  { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', from: 100, apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
   { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
   { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
