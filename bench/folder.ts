@@ -46,7 +46,7 @@ async function getUntil (group: Group<Uint8Array>, isOver: () => boolean): Promi
     const due = performance.now() + PAUSE
     await delay(PAUSE)
     await group.get(`key:${count - 1}`)
-    waits.push(performance.now() - due)
+    waits.push(Math.max(0, performance.now() - due))
   }
   waits.sort((a, b) => a - b)
   const at = (part: number): string => (waits[Math.floor(part * (waits.length - 1))] ?? NaN).toFixed(1)

@@ -461,8 +461,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   async #leave (): Promise<void> {
     this.#stopBy = systemClock.now() + this.#handOver.timeout
-    // what a process has not taken up from its folder is lost, and under `node --watch` one may live for a moment only
-    if (this.#kept !== undefined) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
+    // what a process has not taken up from its folder is lost, and under `node --watch` one may live for a moment only. A node that could not listen takes nothing up
+    if (this.#kept !== undefined && this.#cluster.peers.isOpen) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
     this.#search.stop()
     this.#isLeaving = true
     clearTimeout(this.#keepersTimer)

@@ -15,9 +15,10 @@ export function diskStorage (folder: string): Storage {
     },
     async * read (path) {
       const file = await open(join(folder, path))
+      const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
       try {
         for (;;) {
-          const { bytesRead, buffer } = await file.read(Buffer.allocUnsafeSlow(READ_BYTES))
+          const { bytesRead } = await file.read(buffer)
           if (bytesRead === 0) return
           yield buffer.subarray(0, bytesRead)
         }
@@ -30,8 +31,11 @@ export function diskStorage (folder: string): Storage {
       await appendFile(join(folder, path), bytes, { mode: 0o600 })
     },
     async mark (name) {
-      await appendFile(join(folder, name), `process ${process.pid} of ${await pidSpace()}\n`, { mode: 0o600 })
+      const path = join(folder, name)
+      await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
+      // a full disk may have room for the name alone, and that is mark enough
+      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch(() => {})
     },
     async isOrphaned (mark) {
       // its process may have just stopped in order, or be another user's

@@ -61,8 +61,6 @@ interface Estate {
 }
 
 const NOTHING: Estate = { lives: [], removed: new Removed([]) }
-/** Values that are taken in without a look at anything else. */
-const AT_ONCE = 128
 /** Milliseconds between two looks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
@@ -194,16 +192,14 @@ export class KeptValues {
     let format: string | undefined
     for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
       format ??= records.shift() as string
-      while (records.length > 0) {
-        const mayTake = await this.#init.mayTake()
-        if (this.#isOver) return
-        const elapsed = clock.now() - writtenAt
-        const values = (records.splice(0, AT_ONCE) as Array<[string, Uint8Array, number, number, string[]]>)
-          .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
-          .filter(value => value.ttl > 0 && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-        if (mayTake && values.length > 0) take(group, format, values, heard)
-        await untilNextRound(clock)
-      }
+      const mayTake = await this.#init.mayTake()
+      if (this.#isOver) return
+      const elapsed = clock.now() - writtenAt
+      const values = (records as Array<[string, Uint8Array, number, number, string[]]>)
+        .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
+        .filter(value => value.ttl > 0 && isOwn(value.key, group) && !removed.has(group, value, life, heard))
+      if (mayTake && values.length > 0) take(group, format, values, heard)
+      await untilNextRound(clock)
     }
   }
 
@@ -219,9 +215,14 @@ export class KeptValues {
       for (let isLate = false; !isLate && !this.#isOver; await pause(clock, LOOK)) {
         isLate = clock.now() >= end
         const lives = await this.#otherLives()
-        // another process may still be writing
-        for (const life of lives.filter(isEnded)) if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
-        // another process may have cleared the folder since the last look
+        try {
+          // another process may still be writing
+          for (const life of lives.filter(isEnded)) if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
+        } catch (err) {
+          // another process may be clearing the folder
+          if (isLate || (err as NodeJS.ErrnoException).code !== 'ENOENT') throw err
+          continue
+        }
         const ended = lives.flatMap(life => testaments.get(nameOfLife(life)) ?? [])
         let sound = await this.#soundOf(lives, ended, told)
         // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark shows that it is another one

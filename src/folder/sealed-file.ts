@@ -20,6 +20,7 @@ export interface FolderKey {
 export interface Storage {
   /** What is in the folder itself. */
   list (): Promise<string[]>
+  /** Each piece may be written over by the next one: new buffers for a gigabyte would keep the garbage collector busy while gets wait. */
   read (path: string): AsyncIterable<Uint8Array>
   append (path: string, bytes: Uint8Array): Promise<void>
   /** Makes a file in the folder itself that stands for this process, and is still there after a loss of power. */
@@ -48,6 +49,8 @@ const PART_BYTES = 256 * 1024
 const LAST = 2 ** 31
 /** The key of a value, its tags and the rest take less. */
 const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
+/** Gets wait while so many are taken in: a millisecond or two, by code that V8 has not optimised yet. */
+const RECORDS_AT_ONCE = 32
 const packr = new Packr({ useRecords: false, moreTypes: false })
 
 /** What both ends need to seal part after part. */
@@ -136,7 +139,7 @@ export class SealedWriter {
   }
 }
 
-/** Reads the records of a file, those of one part together. @throws UnusableFileError */
+/** Reads the records of a file, a few at a time. @throws UnusableFileError */
 export async function * readSealed (storage: Storage, path: string, keys: readonly FolderKey[]): AsyncGenerator<unknown[]> {
   const bytes = new Incoming(storage.read(path))
   try {
@@ -148,7 +151,7 @@ export async function * readSealed (storage: Storage, path: string, keys: readon
       const length = isLast ? head - LAST : head
       if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
       const found = records.add(seal.open(await bytes.take(length), isLast))
-      if (found.length > 0) yield found
+      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) yield found.slice(i, i + RECORDS_AT_ONCE).map((record): unknown => packr.unpack(record))
     }
   } finally {
     await bytes.close()
@@ -171,19 +174,30 @@ class Records {
   /** So many bytes are needed for the next one, its length included. */
   #needed = 4
 
-  /** @returns the records that are whole now; their bytes are views of the part */
-  add (part: Uint8Array): unknown[] {
-    this.#pieces.push(part)
-    this.#bytes += part.length
-    if (this.#bytes < this.#needed) return []
-    const all = this.#pieces.length === 1 ? Buffer.from(part.buffer, part.byteOffset, part.length) : Buffer.concat(this.#pieces)
-    const records: unknown[] = []
+  /** @returns the bytes of the records that are whole now */
+  add (part: Uint8Array): Buffer[] {
+    let records: Buffer[] = []
+    let rest = Buffer.from(part.buffer, part.byteOffset, part.length)
+    // only the record that began in an earlier part is copied: first its length, then all of it
+    while (this.#bytes > 0 && rest.length > 0) {
+      const piece = rest.subarray(0, this.#needed - this.#bytes)
+      rest = rest.subarray(piece.length)
+      this.#pieces.push(piece)
+      this.#bytes += piece.length
+      if (this.#bytes === this.#needed) records = this.#cut(Buffer.concat(this.#pieces))
+    }
+    return rest.length === 0 ? records : records.concat(this.#cut(rest))
+  }
+
+  /** Cuts the whole records out of some bytes, and keeps the rest. */
+  #cut (all: Buffer): Buffer[] {
+    const records: Buffer[] = []
     let from = 0
     for (;;) {
       this.#needed = from + 4 > all.length ? 4 : 4 + all.readUInt32BE(from)
       if (this.#needed > MAX_RECORD_BYTES) throw new UnusableFileError('it has a record that is longer than any value')
       if (from + this.#needed > all.length) break
-      records.push(packr.unpack(all.subarray(from + 4, from + this.#needed)))
+      records.push(all.subarray(from + 4, from + this.#needed))
       from += this.#needed
     }
     this.#pieces = [all.subarray(from)]
@@ -195,17 +209,23 @@ class Records {
 /** Cuts a stream of bytes where its reader wants it cut. */
 class Incoming {
   readonly #source: AsyncIterator<Uint8Array>
+  readonly #taken = Buffer.allocUnsafeSlow(PART_BYTES + TAG_BYTES)
   #waiting: Uint8Array = new Uint8Array()
 
   constructor (source: AsyncIterable<Uint8Array>) {
     this.#source = source[Symbol.asyncIterator]()
   }
 
+  /** @returns bytes that the next call writes over */
   async take (count: number): Promise<Uint8Array> {
-    while (this.#waiting.length < count) await this.#more()
-    const taken = this.#waiting.subarray(0, count)
-    this.#waiting = this.#waiting.subarray(count)
-    return taken
+    for (let at = 0; at < count;) {
+      if (this.#waiting.length === 0) await this.#more()
+      const piece = this.#waiting.subarray(0, count - at)
+      this.#waiting = this.#waiting.subarray(piece.length)
+      this.#taken.set(piece, at)
+      at += piece.length
+    }
+    return this.#taken.subarray(0, count)
   }
 
   async close (): Promise<void> {
@@ -213,17 +233,17 @@ class Incoming {
   }
 
   async line (): Promise<string> {
-    for (;;) {
-      const end = this.#waiting.indexOf(10)
-      if (end !== -1) return Buffer.from((await this.take(end + 1)).subarray(0, end)).toString()
-      if (this.#waiting.length > MAX_FIRST_LINE) throw new UnusableFileError('it does not begin as a file of groupcache')
-      await this.#more()
+    for (let line = ''; line.length <= MAX_FIRST_LINE;) {
+      const letter = String.fromCharCode((await this.take(1))[0] as number)
+      if (letter === '\n') return line
+      line += letter
     }
+    throw new UnusableFileError('it does not begin as a file of groupcache')
   }
 
   async #more (): Promise<void> {
     const next = await this.#source.next()
     if (next.done === true) throw new UnusableFileError('it was cut off')
-    this.#waiting = this.#waiting.length === 0 ? next.value : Buffer.concat([this.#waiting, next.value])
+    this.#waiting = next.value
   }
 }

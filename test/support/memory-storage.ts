@@ -14,9 +14,14 @@ export class MemoryStorage implements Storage {
 
   async * read (path: string): AsyncGenerator<Uint8Array> {
     const bytes = this.files.get(path)
-    if (bytes === undefined) throw new Error(`${path} is not there`)
-    // in pieces that end anywhere
-    for (let from = 0; from < bytes.length; from += 1_000) yield bytes.slice(from, from + 1_000)
+    if (bytes === undefined) throw Object.assign(new Error(`${path} is not there`), { code: 'ENOENT' })
+    // in pieces that end anywhere, each in the memory of the one before it
+    const piece = new Uint8Array(1_000)
+    for (let from = 0; from < bytes.length; from += piece.length) {
+      const some = bytes.subarray(from, from + piece.length)
+      piece.set(some)
+      yield piece.subarray(0, some.length)
+    }
   }
 
   async append (path: string, bytes: Uint8Array): Promise<void> {

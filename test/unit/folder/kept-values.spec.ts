@@ -221,6 +221,16 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal([])
   })
 
+  it('cost no warning where another process clears the folder at the same moment', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    const restore = patch(MemoryStorage, 'read', read => async function * (this: MemoryStorage, path) {
+      await this.remove('1-2.values.p1')
+      yield * read.call(this, path)
+    })
+    const next = await machine.start().run(2 * FOLDER_PATIENCE).finally(restore)
+    expect([next.values.size, machine.warnings]).to.deep.equal([0, []])
+  })
+
   it('keep the mark of a killed process while another one runs, which may not have met it', async () => {
     await machine.start().run()
     ;(await machine.start().run()).kill()

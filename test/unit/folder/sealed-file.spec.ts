@@ -28,6 +28,13 @@ describe('a file of values', () => {
     expect(await read(await write([]))).to.deep.equal([])
   })
 
+  it('has them wherever a part ends: in a length, in a record, or between two', async () => {
+    for (let short = 0; short < 24; short++) {
+      const records = [Buffer.alloc(256 * 1024 - short - 5), 'one', 'two', Buffer.alloc(256 * 1024), 'last']
+      expect(await read(await write(records)), `${short} bytes less`).to.deep.equal(records)
+    }
+  })
+
   it('is opened by any of the secrets, and shows no text without one', async () => {
     const storage = await write(['a secret text'], KEY)
     expect(await read(storage, [OTHER, KEY])).to.deep.equal(['a secret text'])
