@@ -13,7 +13,7 @@ const LONG = '[long]'
 const QUICK = ['simulation', 'smoke', 'cluster', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const ALONE = ['processes']
-/** Installs packages, and takes as long as the rest: so it begins first. */
+/** Installs packages, and takes as long as the rest. It comes last: its servers wait for each other only as long as a page takes as a rule. */
 const FRAMEWORKS = 'frameworks'
 /** .mocharc.json is for single specs, with tsx. Beside other work, what takes seconds may take a minute. */
 const MOCHA = ['--timeout', '120000', '--forbid-only', '--reporter', 'scripts/short-reporter.cjs']
@@ -37,11 +37,11 @@ const SETS = {
   alone: () => { mocha(ALONE, [], 1) },
   left: () => {
     mocha(QUICK, ['--fgrep', LONG])
-    mocha([FRAMEWORKS, ...others])
+    mocha([...others, FRAMEWORKS])
     SETS.alone()
   },
   all: () => {
-    mocha([FRAMEWORKS, ...QUICK, ...others])
+    mocha([...QUICK, ...others, FRAMEWORKS])
     SETS.alone()
   }
 }

@@ -12,11 +12,13 @@ import type { ChildProcess } from 'node:child_process'
 const FROM_EXAMPLE = ['next.config.mjs', 'cache-handler.mjs', 'use-cache-handler.mjs', 'instrumentation.js', 'app/layout.jsx', 'app/revalidate/route.js', 'app/page.jsx']
 /** Rendering takes long enough for others to ask for the same page. */
 const RENDER = `
-async function render () {
-  await new Promise(resolve => setTimeout(resolve, 500))
+async function render (ms = 500) {
+  await new Promise(resolve => setTimeout(resolve, ms))
   return \`Rendered by process \${process.pid} at \${new Date().toISOString()}\`
 }
 `
+/** Milliseconds that a page of a thing takes. An instance waits twice as long for another one, so a busy machine may hold that one up for as long again. */
+const THING = 2_000
 export const TIMES = { timed: 2, counted: 5, thing: 3_600 }
 /** The database of these pages can be down, or hang for one process until it fails. */
 const DATABASE = `
@@ -45,7 +47,7 @@ function routePages (page: string): Record<string, string> {
     'app/hanging/page.jsx': `${RENDER}${DATABASE}export const revalidate = 1\nexport default async function Page () { await ask(); return <p>{await render()}</p> }`,
     'app/page.jsx': page.replace(/revalidate = .*/, `revalidate = ${TIMES.thing}`),
     'app/timed/page.jsx': `${RENDER}export const revalidate = ${TIMES.timed}\nexport default async function Page () { return <p>{await render()}</p> }`,
-    'app/thing/[id]/page.jsx': `${RENDER}export const revalidate = ${TIMES.thing}\nexport const generateStaticParams = () => []\nexport default async function Page () { return <p>{await render()}</p> }`
+    'app/thing/[id]/page.jsx': `${RENDER}export const revalidate = ${TIMES.thing}\nexport const generateStaticParams = () => []\nexport default async function Page () { return <p>{await render(${THING})}</p> }`
   }
 }
 
@@ -59,7 +61,7 @@ function cachedPages (page: string): Record<string, string> {
     'app/counted/[id]/route.js': `import { cacheLife } from 'next/cache'\nimport { appendFileSync } from 'node:fs'\n${RENDER}async function counted (id) {\n  ${cached(TIMES.counted)}\n  appendFileSync('runs', id + '\\n')\n  return await render()\n}\nexport const GET = async (request, { params }) => new Response(await counted((await params).id))\n`,
     'app/page.jsx': `import { cacheLife } from 'next/cache'\n${page.replace(/export const revalidate.*\n/, '').replace('function Page () {', `async function Page () {\n  ${cached(TIMES.thing)}`)}`,
     'app/timed/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}export default async function Page () {\n  ${cached(TIMES.timed)}\n  return <p>{await render()}</p>\n}`,
-    'app/thing/[id]/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}export const generateStaticParams = () => [{ id: 'built' }]\nexport default async function Page ({ params }) {\n  ${cached(TIMES.thing)}\n  const { id } = await params\n  return <p>{await render() + ' for ' + id}</p>\n}`
+    'app/thing/[id]/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}export const generateStaticParams = () => [{ id: 'built' }]\nexport default async function Page ({ params }) {\n  ${cached(TIMES.thing)}\n  const { id } = await params\n  return <p>{await render(${THING}) + ' for ' + id}</p>\n}`
   }
 }
 
