@@ -1,6 +1,8 @@
 import { expect } from 'chai'
+import { Arena } from '../../../src/cache/arena.js'
 import { Bond, Lease } from '../../../src/cache/lease.js'
 import { LEASE } from '../../../src/constants.js'
+import { patch } from '../../support/patch.js'
 import { KEEP, content, ring, start } from './cache-fixture.js'
 import type { Fixture } from './cache-fixture.js'
 
@@ -33,6 +35,21 @@ describe('a second copy', () => {
       // its next successor gets a copy
       expect(told).to.deep.equal(isOwned ? ['k'] : [])
     }
+  })
+
+  it('stays where it lies in memory when it becomes this member\'s own: a store may inherit gigabytes while gets wait', () => {
+    const { cache, owned } = startWithCopy()
+    let copies = 0
+    const restore = patch(Arena, 'store', store => function (this: Arena, bytes) {
+      copies++
+      return store.call(this, bytes)
+    })
+    try {
+      cache.reassign({ ...ring(() => 'self'), members: ['self'] })
+    } finally {
+      restore()
+    }
+    expect([owned('k') !== undefined, copies]).to.deep.equal([true, 0])
   })
 
   it('waits for a member that has just joined and owns the key now: who had it may die before it has handed it over', () => {
