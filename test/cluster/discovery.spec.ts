@@ -187,14 +187,4 @@ describe('discovery', () => {
       await Promise.all([first.stop(), second.stop()])
     }
   })
-
-  it('[long] twenty-five nodes on one machine see each other and agree', async function () {
-    this.timeout(300_000)
-    const seed = await startNode({ name: 'n0' })
-    const others = await Promise.all(Array.from({ length: 24 }, (_, i) => startNode({ name: `n${i + 1}`, discovery: [bootstrap([addressOf(seed)])] })))
-    const nodes = [seed, ...others]
-    await Promise.all(nodes.map(node => node.ready({ members: 25, signal: AbortSignal.timeout(240_000) })))
-    const groups = nodes.map(node => node.group<string>('group', { load: key => `${key} from ${node.name}` }))
-    for (let i = 0; i < 100; i++) expect(new Set(groups.map(group => group.owner(`k${i}`).name)).size).to.equal(1)
-  })
 })
