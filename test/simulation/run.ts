@@ -1,14 +1,13 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
 // With --makers load, loadMany or callers, all groups get their values in that way. With --kind faults, deploys, crashes, restarts, firewalls or islands, that befalls them.
-// With --seconds 600, no run begins after that time.
 
 import { parseArgs } from 'node:util'
 import { simulate } from '../support/sim/simulate.js'
 import type { Makers, PlanKind } from '../support/sim/plan.js'
 
 const { values } = parseArgs({
-  options: { from: { type: 'string', default: '0' }, count: { type: 'string', default: '1000' }, seed: { type: 'string' }, lines: { type: 'string', default: '60' }, failures: { type: 'string', default: '1' }, seconds: { type: 'string', default: 'Infinity' }, makers: { type: 'string' }, kind: { type: 'string' } }
+  options: { from: { type: 'string', default: '0' }, count: { type: 'string', default: '1000' }, seed: { type: 'string' }, lines: { type: 'string', default: '60' }, failures: { type: 'string', default: '1' }, makers: { type: 'string' }, kind: { type: 'string' } }
 })
 const options = {
   ...values.makers === undefined ? {} : { makers: values.makers as Makers },
@@ -29,9 +28,7 @@ async function runMany (from: number, count: number, most: number): Promise<void
   let events = 0
   const failed: number[] = []
   const sums: Record<string, number> = {}
-  let done = 0
-  while (done < count && failed.length < most && performance.now() < begin + 1_000 * Number(values.seconds)) {
-    const seed = from + done++
+  for (let seed = from; seed < from + count && failed.length < most; seed++) {
     const outcome = await simulate(seed, options)
     events += outcome.events
     for (const [name, value] of Object.entries({ ...outcome.counts, ...outcome.sum })) sums[name] = name.startsWith('slowest') ? Math.max(sums[name] ?? 0, value) : (sums[name] ?? 0) + value
@@ -39,10 +36,11 @@ async function runMany (from: number, count: number, most: number): Promise<void
       failed.push(seed)
       console.log(`SEED=${seed} ${outcome.failure}`)
     }
+    const done = seed - from + 1
     if (done % 100 === 0) console.log(`${done} runs, ${failed.length} failed, ${((performance.now() - begin) / done).toFixed(2)} ms each, ${Math.round(events / done)} events each`)
   }
   console.log(JSON.stringify(sums))
-  console.log(`${done} of ${count} seeds in ${((performance.now() - begin) / 1_000).toFixed(1)} s, ${failed.length} failed`)
+  console.log(`${((performance.now() - begin) / 1_000).toFixed(1)} s, ${failed.length} failed`)
   if (failed.length > 0) process.exitCode = 1
 }
 
