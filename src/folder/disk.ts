@@ -6,6 +6,7 @@ import { thisMachine } from '../cluster/machine.js'
 import type { Storage } from './sealed-file.js'
 
 const READ_BYTES = 256 * 1024
+const NO_ROOM = ['ENOSPC', 'EDQUOT']
 
 export function diskStorage (folder: string): Storage {
   return {
@@ -35,7 +36,9 @@ export function diskStorage (folder: string): Storage {
       await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
       // a full disk may have room for the name alone, and that is mark enough
-      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch(() => {})
+      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch((err: unknown) => {
+        if (!NO_ROOM.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
+      })
     },
     async isOrphaned (mark) {
       // its process may have just stopped in order, or be another user's
@@ -73,7 +76,7 @@ async function pidSpace (): Promise<string> {
 
 function isRunning (pid: number): boolean {
   try {
-    // sends nothing
+    // signal 0 only asks whether the process is there
     return process.kill(pid, 0)
   } catch (err) {
     return (err as NodeJS.ErrnoException).code !== 'ESRCH'

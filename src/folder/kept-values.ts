@@ -121,7 +121,7 @@ export class KeptValues {
     const unended = lives.filter(life => !isEnded(life))
     const areOrphaned = await Promise.all(unended.map(life => this.#init.storage.isOrphaned(aliveName(life))))
     if (unended.length === 0 || areOrphaned.includes(false)) return false
-    await this.#removeKilled(unended)
+    await this.#orWarn('cannot clear its folder', () => this.#removeKilled(unended))
     return true
   }
 

@@ -21,7 +21,7 @@ describe('a hostile peer', function () {
     if ((attack.ms ?? 0) > MAX_ATTACK) continue
     it(`that makes ${attack.name}: ${attack.isLogged === undefined ? '' : 'it is noticed, '}memory stays bounded, and the others are served`, async () => {
       const { grown, wrong, lines } = await arena.meet(attack)
-      expect(wrong.slice(0, 3)).to.deep.equal([])
+      expect(wrong.slice(0, 3), wrong[0]).to.deep.equal([])
       expect(grown, `bytes; ${attack.mayHold.because}`).to.be.at.most(attack.mayHold.bytes)
       if (attack.isLogged !== undefined) expect(lines.filter(line => attack.isLogged?.test(line))).to.have.length.within(1, MAX_LINES)
       expect(await arena.isWell()).to.equal(true)

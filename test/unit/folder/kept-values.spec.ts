@@ -231,6 +231,24 @@ describe('values in a folder', () => {
     expect([next.values.size, machine.warnings]).to.deep.equal([0, []])
   })
 
+  it('leave no further mark behind where that of a killed process cannot be cleared', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    ;(await machine.start().run()).kill()
+    machine.storage.orphaned.add('3.alive.p2')
+    const restore = patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) {
+      if (path.startsWith('1-2.')) throw new Error('EACCES: permission denied')
+      await remove.call(this, path)
+    })
+    try {
+      const next = await machine.start().run()
+      await next.stop()
+      expect(next.values.size).to.equal(0)
+    } finally {
+      restore()
+    }
+    expect(await machine.storage.list()).to.have.members(['1-2.values.p1', '3.alive.p2', '4-5.values.p3'])
+  })
+
   it('keep the mark of a killed process while another one runs, which may not have met it', async () => {
     await machine.start().run()
     ;(await machine.start().run()).kill()
