@@ -141,8 +141,7 @@ export class Cluster {
         registrar: components.registrar,
         log,
         onSilent: peer => { void this.#passage.look(peer) },
-        // who listens nowhere, or is no member here, is not meant to be reached
-        onApart: (id, via) => { if ((this.view.get(id)?.multiaddrs.length ?? 0) > 0) this.#warnings.apart(this.#party(id), this.#party(via), this.#dialler.hangsUp(peerIdOf(id))) }
+        onApart: (id, via) => { this.#warnOfApart(id, via) }
       }
     })
     const { view, network, peers, roster } = this.core
@@ -369,6 +368,13 @@ export class Cluster {
 
   #hangUp (id: string, reason: string): void {
     this.#dialler.abort(peerIdOf(id), new PeerUnreachableError(id, reason))
+  }
+
+  #warnOfApart (id: string, via: string): void {
+    const obstacle = this.#dialler.obstacleTo(peerIdOf(id))
+    // this node is not meant to reach a peer that it refuses, that listens nowhere, or that is no member here
+    if (obstacle === 'own refusal' || (this.view.get(id)?.multiaddrs.length ?? 0) === 0) return
+    this.#warnings.apart(this.#party(id), this.#party(via), obstacle === 'hang-up')
   }
 
   /** A member as warnings name it. */

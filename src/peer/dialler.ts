@@ -30,6 +30,9 @@ export interface DiallerInit {
 /** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
 export type DialOutcome = 'connected' | 'refused' | 'failed'
 
+/** What an attempt to reach a peer failed on: the network; the other end, which took the connection and closed it; or this node, which refused the peer for what it sent. */
+export type Obstacle = 'network' | 'hang-up' | 'own refusal'
+
 export interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
   timeout?: number
@@ -41,8 +44,8 @@ export class Dialler {
 
   /** By peer id, where its last connection led to, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
-  /** By peer id, whether the last attempt that failed did so because the other end hung up. At most MAX_MEMBERS. */
-  readonly #hangUps = new Map<string, boolean>()
+  /** By peer id, why the last attempt that failed did so. At most MAX_MEMBERS. */
+  readonly #obstacles = new Map<string, Obstacle>()
 
   constructor (init: DiallerInit) {
     this.#init = init
@@ -59,7 +62,10 @@ export class Dialler {
     const until = either(timeout, signal)
     if (!isPeerId(target)) return this.#dial(target, dial => dial(target, until))
     const id = target.toString()
-    if (this.#init.isRefused?.(id) === true) throw new PeerUnreachableError(id, 'it is refused for a while, for what it sent')
+    if (this.#init.isRefused?.(id) === true) {
+      this.#noteFailure(target, 'own refusal')
+      throw new PeerUnreachableError(id, 'it is refused for a while, for what it sent')
+    }
     return this.#connectionTo(target) ?? this.#firstConnectionTo(target, until)
   }
 
@@ -75,8 +81,9 @@ export class Dialler {
       try {
         return await openOn(connection, protocol, timeout, signal)
       } catch (err) {
-        this.#noteFailure(peer, err)
         const { name } = err as Error
+        // the network has let the connection through
+        this.#noteFailure(peer, FINAL.has(name) ? 'network' : 'hang-up')
         const isClosing = name === CLOSING
         if (FINAL.has(name) || left === 0 || (hasFailed && !isClosing)) throw err
         hasFailed ||= !isClosing
@@ -101,13 +108,14 @@ export class Dialler {
     return first === undefined ? undefined : hostAndPort(first)
   }
 
-  /** Whether the last failure to reach a peer was none of the network: the other end took the connection, and closed it. */
-  hangsUp (peer: PeerId): boolean {
-    return this.#hangUps.get(peer.toString()) === true
+  /** Why the last attempt to reach a peer failed. It is asked later: a refusal may be over by then. */
+  obstacleTo (peer: PeerId): Obstacle {
+    return this.#obstacles.get(peer.toString()) ?? 'network'
   }
 
-  #noteFailure (peer: PeerId, err: unknown): void {
-    putLast(this.#hangUps, peer.toString(), isHangUp(err), MAX_MEMBERS)
+  #noteFailure (peer: PeerId, obstacle: Obstacle): void {
+    const id = peer.toString()
+    putLast(this.#obstacles, id, this.#init.isRefused?.(id) === true ? 'own refusal' : obstacle, MAX_MEMBERS)
   }
 
   isConnected (peer: PeerId): boolean {
@@ -157,7 +165,7 @@ export class Dialler {
     events.addEventListener('connection:open', onOpen)
     this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)).then(first.resolve, (err: unknown) => {
       if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
-      this.#noteFailure(peer, err)
+      this.#noteFailure(peer, isHangUp(err) ? 'hang-up' : 'network')
       first.reject(err)
     })
     try {

@@ -36,8 +36,8 @@ function connected (...connections: Array<Connection & { abortedWith: Error[] }>
   })
 }
 
-/** A dialler whose dials end as the test says. */
-function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
+/** A dialler whose dials end as the test says. @param refused - ids */
+function setUp (refused = new Set<string>()): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
   const events = new TypedEventEmitter<Libp2pEvents>()
   const dial = Promise.withResolvers<Connection>()
   const dialler = new Dialler({
@@ -45,6 +45,7 @@ function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, o
     connectionManager: { getConnections: () => [], openConnection: () => dial.promise },
     events,
     addressesOf: () => [],
+    isRefused: id => refused.has(id),
     log: fakeLog()
   })
   return { dialler, dial, opened: connection => { events.safeDispatchEvent('connection:open', { detail: connection }) } }
@@ -231,5 +232,32 @@ describe('a stream', () => {
     const [old, newer] = [connectionWith(() => Promise.resolve(stream), [stream]), connectionWith(() => Promise.resolve(another), [another])]
     connected(old, newer).abortConnectionOf(stream, FAR, new Error('silent'))
     expect([old.abortedWith.length, newer.abortedWith.length]).to.deep.equal([1, 0])
+  })
+})
+
+describe('what kept a dialler from a peer', () => {
+  it('is the network where nothing answered', async () => {
+    const { dialler, dial } = setUp()
+    dial.reject(Object.assign(new Error('no route'), { code: 'EHOSTUNREACH' }))
+    expect([await dialler.tryConnect(FAR), dialler.obstacleTo(FAR)]).to.deep.equal(['failed', 'network'])
+  })
+
+  it('is the peer where a connection was made and no stream on it, whatever the error', async () => {
+    const dialler = connected(connectionWith(() => Promise.reject(new Error('the muxer is closed'))))
+    await rejection(dialler.openStream(FAR, '/test'))
+    expect(dialler.obstacleTo(FAR)).to.equal('hang-up')
+  })
+
+  it('is its own refusal, also when that began during the dial or is over', async () => {
+    for (const isRefusedFirst of [true, false]) {
+      const refused = new Set(isRefusedFirst ? [FAR.toString()] : [])
+      const { dialler, dial } = setUp(refused)
+      const outcome = dialler.tryConnect(FAR)
+      refused.add(FAR.toString())
+      if (!isRefusedFirst) dial.reject(new Error('it was cut'))
+      expect(await outcome).to.equal('failed')
+      refused.clear()
+      expect(dialler.obstacleTo(FAR)).to.equal('own refusal')
+    }
   })
 })
