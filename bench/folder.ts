@@ -56,6 +56,9 @@ async function getUntil (group: Group<Uint8Array>, isOver: () => boolean): Promi
 async function read (folder: string): Promise<void> {
   const { group } = await start(folder)
   const [begin, cpu] = [performance.now(), process.cpuUsage()]
+  // Node.js compiles the way of a get then, which takes as long with an empty folder
+  await group.get(`key:${count - 1}`)
+  console.log(`the first get of the process takes ${(performance.now() - begin).toFixed(1)} ms`)
   const meanwhile = await getUntil(group, () => group.stats().items >= count || performance.now() > begin + PATIENCE)
   const [took, { user, system }, { items }] = [performance.now() - begin, process.cpuUsage(cpu), group.stats()]
   console.log(`${items.toLocaleString('en')} are taken up in ${seconds(begin)}, with ${((user + system) / items).toFixed(1)} µs of processor time each; ${meanwhile}`)

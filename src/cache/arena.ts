@@ -2,7 +2,8 @@
 // of headers, and what is evicted would wait for the garbage collector, which lets old garbage grow to
 // several times what is alive: 64 MiB of values were seen to take 240 MiB of the process.
 
-import { GROWTH, wider } from '../tables/slots.js'
+import { Widener } from '../tables/columns.js'
+import type { Access } from '../tables/columns.js'
 import type { Keys } from '../tables/slots.js'
 
 /** Short values share blocks of this size, each block for slots of one size. */
@@ -198,6 +199,12 @@ export class PackedKeys implements Keys {
   readonly #arena: Arena
   #address = new Uint32Array(FIRST_SIZE)
   #length = new Uint16Array(FIRST_SIZE)
+  static readonly #columns: ReadonlyArray<Access<PackedKeys>> = [
+    [keys => keys.#address, (keys, column) => { keys.#address = column }],
+    [keys => keys.#length, (keys, column) => { keys.#length = column }]
+  ]
+
+  readonly #widener = new Widener(this, PackedKeys.#columns, FIRST_SIZE)
   /** Those that the arena does not take. */
   readonly #unpacked = new Map<number, string>()
 
@@ -206,7 +213,7 @@ export class PackedKeys implements Keys {
   }
 
   set (slot: number, key: string): void {
-    if (slot >= this.#length.length) this.#grow(slot)
+    this.#widener.reach(slot)
     const address = this.#arena.storeText(key)
     this.#address[slot] = address ?? NOWHERE
     this.#length[slot] = key.length
@@ -237,11 +244,5 @@ export class PackedKeys implements Keys {
     const address = this.#address[slot] as number
     if (address === NOWHERE) this.#unpacked.delete(slot)
     else this.#arena.free(address)
-  }
-
-  #grow (slot: number): void {
-    const size = Math.max(slot + 1, Math.ceil(this.#length.length * GROWTH))
-    this.#address = wider(this.#address, new Uint32Array(size))
-    this.#length = wider(this.#length, new Uint16Array(size))
   }
 }

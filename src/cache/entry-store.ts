@@ -7,14 +7,15 @@
 // that follows what comes back: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
-import { GROWTH, KeyIndex, UseOrder, wider } from '../tables/slots.js'
+import { Widener, wider } from '../tables/columns.js'
+import { KeyIndex, UseOrder } from '../tables/slots.js'
 import { NOWHERE, PackedKeys } from './arena.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
 import { Departed, MOST_USES } from './departed.js'
 import { Demand, Entry } from './entry.js'
 import { Estate } from './estate.js'
-import type { Column } from '../tables/slots.js'
+import type { Access } from '../tables/columns.js'
 import type { Arena, Memory } from './arena.js'
 import type { PackedValues } from './estate.js'
 import type { Home } from './entry.js'
@@ -732,20 +733,11 @@ export function ownBytes (bytes: Uint8Array): Uint8Array {
 // because the heap is collected only once it has grown to three or four times what is alive.
 
 const FIRST_SLOTS = 64
-/** The columns become longer while this last part of the slots is filled. */
-const WIDENED_WITHIN = 0.25
-/** For each column. */
-const STEPS = 8
-/** Of memory. */
-const PAGE_BYTES = 4_096
 /** Lists of {@link UseOrder}. */
 const PROVEN = 0
 const NEW = 1
 /** Uses that follow each other before so many values were stored, as a part of all, are one: a page that is shown asks for its values several times. */
 const SAME_USE = 0.1
-
-/** To a column, whichever it is. */
-type Access = readonly [get: (slots: Slots<unknown>) => Column, set: (slots: Slots<unknown>, column: never) => void]
 
 /** What is kept of an entry in a slot; `T` is what readers are given. */
 export class Slots<T> {
@@ -777,7 +769,7 @@ export class Slots<T> {
   #list = new Uint8Array(FIRST_SLOTS)
   #uses = new Uint8Array(FIRST_SLOTS)
   #chances = new Uint8Array(FIRST_SLOTS)
-  static readonly #columns: readonly Access[] = [
+  static readonly #columns: ReadonlyArray<Access<Slots<unknown>>> = [
     [slots => slots.address, (slots, column) => { slots.address = column }],
     [slots => slots.length, (slots, column) => { slots.length = column }],
     [slots => slots.freshUntil, (slots, column) => { slots.freshUntil = column }],
@@ -794,12 +786,7 @@ export class Slots<T> {
     [slots => slots.#chances, (slots, column) => { slots.#chances = column }]
   ]
 
-  /** Slots that all columns have. */
-  #size = FIRST_SLOTS
-  /** Steps done to make them longer, the slot at which the next one is due, and the column that is being made. */
-  #steps = 0
-  #stepAt = 0
-  #longer: Column | undefined
+  readonly #widener = new Widener<Slots<unknown>>(this, Slots.#columns, FIRST_SLOTS)
   readonly #order = new UseOrder()
   readonly #time: { readonly uses: number }
   readonly #hasNews: boolean
@@ -853,7 +840,7 @@ export class Slots<T> {
   take (uses = 0): number {
     const list = this.#hasNews && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
-    if (slot >= this.#stepAt) this.#widen(slot)
+    this.#widener.reach(slot)
     this.usedAt[slot] = this.#time.uses
     this.#list[slot] = list
     this.#setUses(slot, this.#hasNews ? uses : 0)
@@ -904,34 +891,6 @@ export class Slots<T> {
     }
     this.#order.use(slot, this.#list[slot])
   }
-
-  /** Makes the columns longer before they are full, in steps: those of a million entries would take a tenth of a second, while gets wait. */
-  #widen (slot: number): void {
-    const count = Slots.#columns.length * STEPS
-    const dueAt = (step: number): number => Math.floor(this.#size * (1 - WIDENED_WITHIN * (1 - step / count)))
-    while (this.#steps < count && slot >= dueAt(this.#steps)) this.#step(this.#steps++)
-    if (this.#steps === count) {
-      this.#size = longer(this.#size)
-      this.#steps = 0
-    }
-    this.#stepAt = dueAt(this.#steps)
-  }
-
-  #step (step: number): void {
-    const [get, set] = Slots.#columns[Math.floor(step / STEPS)] as Access
-    const column = get(this)
-    const into = this.#longer ??= new (column.constructor as new (size: number) => Column)(longer(this.#size))
-    const part = step % STEPS
-    // the first write to a page costs far more than to copy one
-    for (let i = Math.floor(into.length * part / STEPS); i < into.length * (part + 1) / STEPS; i += PAGE_BYTES / into.BYTES_PER_ELEMENT) into[i] = 0
-    if (part < STEPS - 1) return
-    set(this, wider(column, into) as never)
-    this.#longer = undefined
-  }
-}
-
-function longer (size: number): number {
-  return Math.ceil(size * GROWTH)
 }
 
 /** Puts something into a column that is empty for most stores: of main, nothing has a lease, and in many groups nothing has tags. */

@@ -4,7 +4,8 @@
 import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../constants.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { bytesOf, namesOf } from '../wire/removal.js'
-import { wider, RecentNumbers } from '../tables/slots.js'
+import { wider } from '../tables/columns.js'
+import { RecentNumbers } from '../tables/slots.js'
 import type { Clock } from '../clock.js'
 import type { Announced, Removal, Ticket } from '../wire/removal.js'
 

@@ -4,6 +4,9 @@
 // holds on to the next one. Once one of these tables is old enough for V8's old generation, all that come after it follow
 // it there, with all they hold, until the next full collection. A column is written over in place.
 
+import { Widener, wider } from './columns.js'
+import type { Access } from './columns.js'
+
 /** Where the keys themselves are. */
 export interface Keys {
   set (slot: number, key: string): void
@@ -13,8 +16,6 @@ export interface Keys {
 }
 
 const FIRST_SIZE = 64
-/** Columns that are full become so much longer. */
-export const GROWTH = 1.5
 const NONE = -1
 const UNUSED = -2
 /** Keys that hash at random never make a chain of this length. Who chooses keys that do shall not slow down the others. */
@@ -35,6 +36,12 @@ export class KeyIndex {
   /** By slot: the next one in its chain. */
   #next = new Int32Array(FIRST_SIZE).fill(UNUSED)
   #hashes = new Int32Array(FIRST_SIZE)
+  static readonly #columns: ReadonlyArray<Access<KeyIndex>> = [
+    [index => index.#next, (index, column) => { index.#next = column }, UNUSED],
+    [index => index.#hashes, (index, column) => { index.#hashes = column }]
+  ]
+
+  readonly #widener = new Widener(this, KeyIndex.#columns, FIRST_SIZE)
   readonly #keys: Keys
 
   /** @param keys - none yet @param seed - any number that those who choose the keys do not know */
@@ -91,7 +98,7 @@ export class KeyIndex {
 
   /** @param key - one that is not there @param slot - one that no key is in */
   add (key: string, slot: number): void {
-    if (slot >= this.#next.length) this.#grow(slot)
+    this.#widener.reach(slot)
     if (this.#size === this.#buckets) this.#split()
     this.#keys.set(slot, key)
     this.#hashes[slot] = this.hash(key)
@@ -128,22 +135,16 @@ export class KeyIndex {
 
   #split (): void {
     const added = this.#buckets
-    if (added === this.#first.length) this.#first = wider(this.#first, new Int32Array(2 * added).fill(NONE))
+    if (added === this.#first.length) this.#first = wider(this.#first, new Int32Array(2 * added))
     const from = added - (this.#first.length >>> 1)
     let slot = this.#first[from] as number
-    this.#first[from] = NONE
+    this.#first[from] = this.#first[added] = NONE
     this.#buckets++
     while (slot !== NONE) {
       const next = this.#next[slot] as number
       this.#link(slot)
       slot = next
     }
-  }
-
-  #grow (slot: number): void {
-    const size = Math.max(slot + 1, Math.ceil(this.#next.length * GROWTH))
-    this.#next = wider(this.#next, new Int32Array(size).fill(UNUSED))
-    this.#hashes = wider(this.#hashes, new Int32Array(size))
   }
 
   hash (key: string): number {
@@ -194,6 +195,12 @@ const FIRST_SLOTS = 64
 export class UseOrder {
   #older = new Int32Array(LISTS + FIRST_SLOTS)
   #newer = new Int32Array(LISTS + FIRST_SLOTS)
+  static readonly #columns: ReadonlyArray<Access<UseOrder>> = [
+    [order => order.#older, (order, column) => { order.#older = column }],
+    [order => order.#newer, (order, column) => { order.#newer = column }]
+  ]
+
+  readonly #widener = new Widener(this, UseOrder.#columns, LISTS + FIRST_SLOTS)
   #count = 0
   readonly #unused: number[] = []
 
@@ -238,7 +245,7 @@ export class UseOrder {
   /** @returns a slot that is not in use, as the one used last: the next number if all that there were are in use */
   take (list = 0): number {
     const slot = this.#unused.pop() ?? this.#count++
-    if (LISTS + slot === this.#older.length) this.#grow()
+    this.#widener.reach(LISTS + slot)
     this.#link(LISTS + slot, list)
     return slot
   }
@@ -269,25 +276,10 @@ export class UseOrder {
     this.#newer[older] = newer
     this.#older[newer] = older
   }
-
-  #grow (): void {
-    const size = Math.ceil(this.#older.length * GROWTH)
-    this.#older = wider(this.#older, new Int32Array(size))
-    this.#newer = wider(this.#newer, new Int32Array(size))
-  }
 }
 
 function slotAt (at: number): number | undefined {
   return at < LISTS ? undefined : at - LISTS
-}
-
-/** Numbers outside the garbage collector's heap. */
-export type Column = Float64Array | Float32Array | Int32Array | Uint8Array | Uint16Array | Uint32Array
-
-/** What was in a column, in a longer one. */
-export function wider<A extends Column> (column: A, into: A): A {
-  into.set(column)
-  return into
 }
 
 // Numbers and when each was last put in, the one of the longest ago first. Not a Map, for the reason that is above: a
