@@ -124,6 +124,14 @@ export class TakeOverCheck {
     return recent.knowsSince(clock.now() - TAKE_OVER_WINDOW) && recent.newest(group, key, tags, -Infinity, Infinity).every(isHeard)
   }
 
+  /**
+   * Whether this node can name each removal of a value since a time. 1. It removes a value that lies in a folder; 2. other keys are set so often that it forgets
+   * that removal; 3. the value is read at last.
+   */
+  remembersAll (group: string, key: string, tags: readonly string[], since: number): boolean {
+    return this.#init.recent.tickets(group, key, tags, since) !== undefined
+  }
+
   /** Whether there are so many of them that the owner may have heard of more than it tells with a copy. */
   mayBeCut (group: string, key: string, tags: readonly string[]): boolean {
     return this.#heardLately(group, key, tags).length >= TOLD_WITH_COPY

@@ -6,7 +6,7 @@ import { pause, untilNextRound, within } from '../clock.js'
 import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
 import { messageOf } from '../errors.js'
 import { putLast } from '../limits.js'
-import { elapsedSince, Judge, nameOfLife, Removed } from './lives.js'
+import { elapsedSince, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
@@ -46,8 +46,8 @@ export interface KeptValuesInit {
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
-  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. @param heard - the removals that they have outlived */
-  take: (group: string, format: string, values: readonly SentValue[], heard: ReadonlySet<Ticket>) => void
+  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. */
+  take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => void
   /** By clocks that go on while nobody runs. */
   moment: () => Moment
   clock: Clock
@@ -64,10 +64,17 @@ const NOTHING: Estate = { lives: [], removed: new Removed([]) }
 /** Milliseconds between two looks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
+/**
+ * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another folder, and ends; 2. the next one here is
+ * alone for a moment, and stops; 3. the other one removes a value, and stops; 4. a third one starts here, and nobody tells it.
+ */
+const STRANGERS = 'strangers'
 
 export class KeptValues {
   readonly #init: KeptValuesInit
   #began = 0
+  /** When this process began: by {@link Clock.now}, and by clocks that later ones read. */
+  #since = { now: 0, moment: { time: 0, uptime: 0 } }
   /** Undefined = the folder cannot be used. */
   #estate: Promise<Estate> | undefined
   readonly #reading = new Set<Promise<void>>()
@@ -75,6 +82,10 @@ export class KeptValues {
   readonly #apart = new Set<string>()
   /** All that were lost, and when; at most MAX_MEMBERS. */
   readonly #lost = new Map<string, number>()
+  /** The lives of members that this process has met, by {@link nameOfLife}; at most MAX_MEMBERS. */
+  readonly #met = new Map<string, true>()
+  /** An earlier process has met a member that does not share the folder, and this one has not lived long enough to know that there is none any more. */
+  #fearsStrangers = false
   /** A member that does not share the folder. When nobody runs here, it may come, remove something, and go. */
   #stranger: string | undefined
   #isOver = false
@@ -87,8 +98,12 @@ export class KeptValues {
   async begin (): Promise<void> {
     this.#isOver = false
     this.#estate = this.#stranger = undefined
+    this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
+    this.#met.clear()
     await this.#orWarn('keeps no values', async () => {
-      const before = await this.#lives()
+      const names = await this.#init.storage.list()
+      const before = livesIn(names)
+      this.#fearsStrangers = names.includes(STRANGERS)
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
@@ -155,12 +170,14 @@ export class KeptValues {
 
   /** Whoever shares the folder has left a mark before it joins. */
   async #meet (id: string): Promise<void> {
-    let isHere = false
+    let life: Life | undefined
     try {
-      isHere = (await this.#lives()).some(life => life.id === id)
+      life = (await this.#lives()).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
     } finally {
-      if (!isHere) this.#stranger = id
+      if (life === undefined) this.#stranger = id
     }
+    if (life === undefined) await this.#init.storage.append(STRANGERS, new Uint8Array())
+    else putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
   }
 
   /** Takes up what there is of a group. Hot values come first. Never rejects. */
@@ -198,7 +215,7 @@ export class KeptValues {
       const values = (records as Array<[string, Uint8Array, number, number, string[]]>)
         .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
         .filter(value => value.ttl > 0 && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-      if (mayTake && values.length > 0) take(group, format, values, heard)
+      if (mayTake && values.length > 0) take(group, format, values, { heard, since: this.#since.now })
       await untilNextRound(clock)
     }
   }
@@ -208,8 +225,8 @@ export class KeptValues {
     const { clock } = this.#init
     const end = clock.now() + FOLDER_PATIENCE
     const testaments = new Map<string, EndedLife>()
-    /** Members that have told what was removed. From then on this process hears of removals as all do. */
-    const told = new Set<string>()
+    /** Members that have told what was removed, and since when by {@link Clock.now}. From then on this process hears of removals as all do. */
+    const told = new Map<string, number>()
     let estate = NOTHING
     await this.#orWarn('takes up no values', async () => {
       for (let isLate = false; !isLate && !this.#isOver; await pause(clock, LOOK)) {
@@ -236,14 +253,24 @@ export class KeptValues {
   }
 
   /** The lives of whose values none can have been removed unnoticed, the last one first; undefined = somebody may still tell more. */
-  async #soundOf (lives: readonly Life[], ended: readonly EndedLife[], told: Set<string>): Promise<readonly EndedLife[] | undefined> {
-    const { others, hasLooked, hear, holdSince, moment } = this.#init
+  async #soundOf (lives: readonly Life[], ended: readonly EndedLife[], told: Map<string, number>): Promise<readonly EndedLife[] | undefined> {
+    const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
     if (!hasLooked()) return undefined
     const now = moment()
     const elapsed = Math.max(0, ...ended.map(({ at }) => elapsedSince(at, now)))
     const members = others()
-    await Promise.all(members.map(async id => { if (!told.has(id) && await hear(id, elapsed)) told.add(id) }))
-    if (!members.every(id => told.has(id))) return undefined
+    const haveTold = await Promise.all(members.map(async id => {
+      // a process that never met the member knows of none of its removals
+      const unmet = lives.filter(other => other.id === id && !isEnded(other)).flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
+      const wanted = Math.max(elapsed, ...unmet.map(since => elapsedSince(since, now)))
+      const since = clock.now() - wanted
+      // the clocks of two looks differ a little, and a member tells seconds more than it is asked for
+      if ((told.get(id) ?? Infinity) <= since + LOOK) return true
+      if (!await hear(id, wanted)) return false
+      told.set(id, since)
+      return true
+    }))
+    if (haveTold.includes(false)) return undefined
     const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers: members.some(id => !lives.some(life => life.id === id)) })
     const doubts = new Map(ended.map(life => [life, judge.doubtOf(life)]))
     if ([...doubts.values()].includes('untold')) return undefined
@@ -270,6 +297,9 @@ export class KeptValues {
     if (this.#isOver) return
     await this.#orWarn('cannot clear its folder', async () => {
       await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
+      if (!this.#fearsStrangers || this.#stranger !== undefined) return
+      await this.#init.storage.remove(STRANGERS)
+      this.#fearsStrangers = false
     })
   }
 
@@ -301,10 +331,11 @@ export class KeptValues {
       try {
         const unsure = [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
         const writtenAt = clock.now()
-        const groups = unsure.length === 0 ? await this.#write(part, end, maxBytes) : []
+        const groups = unsure.length === 0 && !this.#fearsStrangers ? await this.#write(part, end, maxBytes) : []
         const lost = Array.from(this.#lost, ([id, at]) => [id, clock.now() - at] as const)
         const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
-        await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, ...removals(), groups, writtenFor: clock.now() - writtenAt, at: moment() } satisfies Testament)
+        const met = { since: this.#since.moment, lives: [...this.#met.keys()] }
+        await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, met, ...removals(), groups, writtenFor: clock.now() - writtenAt, at: moment() } satisfies Testament)
         await about.end()
         const ended = nextNumber(await this.#lives())
         await storage.rename(part, endedName({ ...this.#life, ended }))

@@ -22,6 +22,8 @@ export interface Testament {
   readonly others: readonly string[]
   /** Members that it had given up, and not met again: peer ids, and how many milliseconds before its end. Absent = none. */
   readonly lost?: ReadonlyArray<readonly [id: string, ago: number]>
+  /** When it began, and the lives that it has met since, by {@link nameOfLife}. Absent = it met all that lived beside it. */
+  readonly met?: { readonly since: Moment, readonly lives: readonly string[] }
   /** Removals that it had heard of, the latest last. */
   readonly removals: readonly Announced[]
   /** All removals are among them that it heard of in so many milliseconds before its end. */
@@ -105,6 +107,8 @@ export class Judge {
 
   /** Another one has ended, too. */
   ofEnded (other: EndedLife, life: EndedLife): Doubt {
+    const unmet = unmetSince(life, other)
+    if (unmet !== undefined && (between(unmet, other.at) ?? Infinity) > other.completeFor) return 'forgotten'
     const apart = lostBefore(life, other) ?? 0
     // this process was told of all that it removed, while they were in touch
     if (other.ended < life.ended) return apart > other.completeFor ? 'forgotten' : undefined
@@ -118,6 +122,16 @@ export class Judge {
   hadOthersElsewhere (life: EndedLife): boolean {
     return life.others.some(id => !this.#init.lives.some(other => other.id === id && other.began < life.ended))
   }
+}
+
+/**
+ * 1. A network is split; 2. A starts on one side, and never hears of B on the other; 3. B removes a value that A has; 4. both stop.
+ *
+ * @returns when a process began that lived beside another one and never met it; undefined = it met that one, or they lived at other times
+ */
+export function unmetSince ({ began, ended, met }: EndedLife, other: Life): Moment | undefined {
+  const livedBeside = other.began <= ended && (other.ended ?? Infinity) >= began
+  return livedBeside && met?.lives.includes(nameOfLife(other)) === false ? met.since : undefined
 }
 
 /** Tells processes apart that had the same id one after the other. */
@@ -153,7 +167,7 @@ export class Removed {
  * both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
  */
 function hasHeardAllOf (other: EndedLife, life: EndedLife): boolean {
-  return other.ended < life.ended && !life.others.includes(other.id) && lostBefore(life, other) === undefined
+  return other.ended < life.ended && !life.others.includes(other.id) && lostBefore(life, other) === undefined && unmetSince(life, other) === undefined
 }
 
 /** How many milliseconds before its end a process gave another one up; undefined = it did not. */

@@ -1,6 +1,7 @@
 // What the values in a folder have to do with a member of a cluster: whom it knows, what it has heard of removals, and which keys are its own.
 
 import { KeptValues } from './kept-values.js'
+import type { SentValue } from '../cache/group-memory.js'
 import type { GroupServer } from '../group/peers.js'
 import type { RingCore } from '../cluster/ring-core.js'
 import type { KeptValuesInit } from './kept-values.js'
@@ -25,9 +26,10 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.owner(key, group) === init.self,
     mayTake: () => coherence.mayTakeOver(),
-    take: (group, format, values, heard) => {
+    take: (group, format, values, { heard, since }) => {
       const { takeOverCheck } = coherence
-      for (const value of values) if (takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, value.key, value.tags)) groups.get(group)?.takeOver(value, format)
+      const isCurrent = ({ key, tags }: SentValue): boolean => takeOverCheck.remembersAll(group, key, tags, since) && takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
+      for (const value of values) if (isCurrent(value)) groups.get(group)?.takeOver(value, format)
     }
   })
 }

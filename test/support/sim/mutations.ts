@@ -13,6 +13,7 @@ import { Standing } from '../../../src/coherence/standing.js'
 import { Heard, TakeOverCheck } from '../../../src/coherence/take-over-check.js'
 import { Flight, Flights } from '../../../src/flight/flights.js'
 import { KeptValues, isLeft } from '../../../src/folder/kept-values.js'
+import { SealedWriter } from '../../../src/folder/sealed-file.js'
 import { Judge, Removed } from '../../../src/folder/lives.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { Claims } from '../../../src/group/claims.js'
@@ -20,6 +21,7 @@ import { OwnLoads } from '../../../src/group/own-loads.js'
 import { Reach } from '../../../src/membership/reach.js'
 import { Network, Peer } from '../../../src/peer/network.js'
 import { Relay } from '../../../src/peer/relay.js'
+import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
 import { oldBehindFirewalls } from './behind-firewalls.js'
@@ -207,9 +209,9 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   { name: 'the owner forgets last', apply: forgetsLast },
   { name: 'a set does not forget what was before', apply: () => duringCoordinator('set', () => patch(CacheGroup<unknown>, 'forget', () => nothing)) },
-  { name: 'who is told tells nobody in its turn', apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => [])) },
+  { name: 'who is told tells nobody in its turn', from: 45, apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => [])) },
   // either end of a take-over sees to it alone, so both have to be out
-  { name: 'what waits for its new owner is removed neither there nor by the one that takes it over', kind: 'deploys', apply: () => all(missesMoved(), patch(RecentRemovals, 'tickets', () => () => []), patch(TakeOverCheck, 'hasOutlived', () => () => true)) },
+  { name: 'what waits for its new owner is removed neither there nor by the one that takes it over', kind: 'deploys', from: 15, apply: () => all(missesMoved(), patch(RecentRemovals, 'tickets', () => () => []), patch(TakeOverCheck, 'hasOutlived', () => () => true)) },
   { name: 'what waits for its new owner is not removed, and kept when it comes back', kind: 'deploys', apply: () => all(missesMoved(), keepsWhatComesBack()) },
   { name: 'what a caller made is kept though it was removed meanwhile', makers: 'callers', apply: () => duringClaim('settle', () => patch(Flight<unknown>, 'mayKeep', () => () => true)) },
   { name: 'a key is claimed by several at a time', makers: 'callers', apply: () => duringClaim('grant', () => patch(Flights<unknown>, 'get', () => () => undefined)) },
@@ -225,12 +227,23 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'what was removed is only old', makers: 'loadMany', apply: () => patch(GroupMemory<unknown>, 'remove', () => function (this: GroupMemory<unknown>, key) { this.expire(key) }) },
   { name: 'removals pass over second copies', kind: 'crashes', apply: missesSeconds },
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
-  { name: 'values come back from a folder though a process was killed since', kind: 'restarts', apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
+  { name: 'values come back from a folder though a process was killed since', kind: 'restarts', from: 12, apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
   { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', from: 100, apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
   { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
   { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
   { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
+  // each of these two in one run of some thousands
+  { name: 'processes that lived at the same time are taken to have met', kind: 'restarts', from: 101_448, apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) { return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record) }) },
+  {
+    name: 'a process that is alone for a moment keeps values, though the cluster has members elsewhere',
+    kind: 'restarts',
+    from: 111_100,
+    apply: () => patch(SimMachine, 'storageOf', storageOf => function (this: SimMachine, ...args) {
+      const storage = storageOf.apply(this, args)
+      return { ...storage, append: (path, bytes) => path === 'strangers' ? Promise.resolve() : storage.append(path, bytes) }
+    })
+  },
   { name: 'a host that refuses is taken for dead though others hear it', kind: 'firewalls', apply: believesFirewalls },
   { name: 'who does not say whether it hears a member counts as one that does not', story: oldBehindFirewalls, apply: takesSilenceForNo },
   // one run in two thousand: firewalls between three pairs of four members

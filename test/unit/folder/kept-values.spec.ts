@@ -23,7 +23,7 @@ class Machine {
   /** Removals that each living member tells of; false = it does not remember them all. */
   readonly tells = new Map<string, boolean>()
   /** Runs while one of them tells. */
-  meanwhile: (id: string) => Promise<unknown> = async () => {}
+  meanwhile: (id: string, elapsed: number) => Promise<unknown> = async () => {}
   /** Runs before each lot of values is taken up. */
   beforeTaking: () => Promise<unknown> = async () => {}
 
@@ -59,8 +59,8 @@ class Process {
       others: () => [...alive].filter(id => id !== self),
       isDead: async id => id !== 'silent',
       hasLooked: () => true,
-      hear: async id => {
-        await machine.meanwhile(id)
+      hear: async (id, elapsed) => {
+        await machine.meanwhile(id, elapsed)
         return tells.get(id) !== false
       },
       holdSince: () => {},
@@ -300,6 +300,37 @@ describe('values in a folder', () => {
     process.kept.onMember('elsewhere', 'leave')
     await process.stop()
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
+  })
+
+  it('nor by those that follow it, until one has been without such a member for a minute', async () => {
+    const killed = await machine.start().run()
+    killed.kept.onMember('elsewhere', 'join')
+    await machine.clock.advance(1)
+    killed.kill()
+    machine.storage.orphaned.add('1.alive.p1')
+    await (await machine.start({ a: '1' }).run()).stop()
+    const patient = await machine.start({ b: '2' }).run(FOLDER_WINDOW)
+    expect([...patient.values.keys()]).to.deep.equal(['b'])
+    await patient.stop()
+    expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
+  })
+
+  it('do not come back when a process removed them that was never met, and stopped first', async () => {
+    const [process, unmet] = [await machine.start({ a: '1', b: '2' }).run(), await machine.start({}, { removals: [removal('a')] }).run()]
+    await unmet.stop()
+    await process.stop()
+    expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
+  })
+
+  it('wait for all that a living process has removed beside one that never met it', async () => {
+    const [process, met, unmet] = [await machine.start({ a: '1' }).run(), await machine.start().run(), await machine.start().run()]
+    process.kept.onMember(met.self, 'join')
+    await machine.clock.advance(HOUR)
+    await process.stop()
+    const asked: Record<string, number> = {}
+    machine.meanwhile = async (id, elapsed) => { asked[id] = Math.floor(elapsed / HOUR) }
+    expect((await machine.start().run()).values.size).to.equal(1)
+    expect(asked).to.deep.equal({ [met.self]: 0, [unmet.self]: 1 })
   })
 
   it('are kept by one that has met others which share it, and lost one that was killed', async () => {

@@ -35,6 +35,13 @@ describe('values of a process that has ended', () => {
     }
   })
 
+  it('are doubtful when it never met another one, which does not remember all the time that both lived', () => {
+    const since = { time: 1_000, uptime: 1_000 }
+    for (const [lives, completeFor, expected] of [[[], 2_000, undefined], [[], 1_999, 'forgotten'], [['2.b'], 1_999, undefined], [['0.b'], 1_999, 'forgotten']] as const) {
+      expect(doubt(ended('a', 1, 900, { met: { since, lives } }), { ended: [ended('b', 2, 3, { completeFor })] })).to.equal(expected)
+    }
+  })
+
   it('are sound when it lives and tells', () => {
     expect(doubt(ended('a', 1, 3, { others: ['b'] }), { others: [{ id: 'b', began: 2 }], told: ['b'] })).to.equal(undefined)
   })
