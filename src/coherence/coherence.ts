@@ -145,8 +145,8 @@ export class Coherence {
 
   /** What this node has heard of removals, for processes that begin when it is gone. */
   heardOf (): ReturnType<RemovalLog['all']> {
-    const { removals, completeFor } = this.#removals.all()
-    return { removals, completeFor: Math.min(completeFor, this.#init.clock.now() - this.#catchUp.droppedAt) }
+    const heard = this.#removals.all()
+    return { ...heard, completeFor: Math.min(heard.completeFor, this.#init.clock.now() - this.#catchUp.droppedAt) }
   }
 
   /** See {@link CatchUp.holdSince}. */

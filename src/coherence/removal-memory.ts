@@ -74,9 +74,10 @@ export class RemovalLog {
     return found
   }
 
-  /** All that is remembered, the latest last, and for how many milliseconds that is all there was. */
-  all (): { removals: readonly Announced[], completeFor: number } {
-    return { removals: this.#entries.map(({ announced }) => announced), completeFor: this.#clock.now() - (this.#droppedUntil ?? -Infinity) }
+  /** All that is remembered, the latest last; how many milliseconds ago each was heard of; and for how many that is all there was. */
+  all (): { removals: readonly Announced[], removedAgo: readonly number[], completeFor: number } {
+    const now = this.#clock.now()
+    return { removals: this.#entries.map(({ announced }) => announced), removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)), completeFor: now - (this.#droppedUntil ?? -Infinity) }
   }
 
   /** Where each removal is in the order in which they were logged here. */

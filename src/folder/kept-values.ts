@@ -41,7 +41,7 @@ export interface KeptValuesInit {
   /** This process has values that are so many milliseconds old: members that it meets later have to tell what they removed since. */
   holdSince: (elapsed: number) => void
   /** What this process has heard of removals. */
-  removals: () => Pick<Testament, 'removals' | 'completeFor'>
+  removals: () => Pick<Testament, 'removals' | 'removedAgo' | 'completeFor'>
   /** Whether a key is this process's own. */
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
@@ -107,7 +107,7 @@ export class KeptValues {
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
-      this.#estate = isCleared || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
+      this.#estate = isCleared || this.#fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // those that were there before
       for (const group of this.#init.groups.keys()) this.restore(group)
@@ -295,6 +295,7 @@ export class KeptValues {
     const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
     if (this.#isOver) return
+    this.#estate &&= Promise.resolve(NOTHING)
     await this.#orWarn('cannot clear its folder', async () => {
       await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
       if (!this.#fearsStrangers || this.#stranger !== undefined) return
@@ -326,10 +327,11 @@ export class KeptValues {
     this.#isOver = true
     if (this.#estate === undefined) return
     await this.#orWarn('could not keep its values', async () => {
-      const { storage, keys, removals, moment, clock } = this.#init
+      const { storage, keys, removals, moment, clock, warn } = this.#init
       const part = partName(this.#life)
       try {
         const unsure = [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
+        if (unsure.length === 0 && this.#fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
         const writtenAt = clock.now()
         const groups = unsure.length === 0 && !this.#fearsStrangers ? await this.#write(part, end, maxBytes) : []
         const lost = Array.from(this.#lost, ([id, at]) => [id, clock.now() - at] as const)

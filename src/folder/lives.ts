@@ -4,6 +4,7 @@
 //   1. A and B stop; 2. C starts, takes the values of A over, removes one, and is killed; 3. D starts. What A had may be old: only C knew.
 //   1. A stops, B lives on; 2. B removes a key, and stops; 3. both start again. B's removals tell which values of A are old.
 
+import { MISSED_MARGIN } from '../constants.js'
 import { concerns } from '../wire/removal.js'
 import type { Announced, Removal, Ticket } from '../wire/removal.js'
 
@@ -26,6 +27,8 @@ export interface Testament {
   readonly met?: { readonly since: Moment, readonly lives: readonly string[] }
   /** Removals that it had heard of, the latest last. */
   readonly removals: readonly Announced[]
+  /** For each of them, how many milliseconds before its end. Absent = 0. */
+  readonly removedAgo?: readonly number[]
   /** All removals are among them that it heard of in so many milliseconds before its end. */
   readonly completeFor: number
   /** Groups of which it left values. */
@@ -108,6 +111,8 @@ export class Judge {
   /** Another one has ended, too. */
   ofEnded (other: EndedLife, life: EndedLife): Doubt {
     const unmet = unmetSince(life, other)
+    // one that came later may have deleted what a third one left, which this process did not meet either
+    if (unmet !== undefined && other.began > life.began) return 'forgotten'
     if (unmet !== undefined && (between(unmet, other.at) ?? Infinity) > other.completeFor) return 'forgotten'
     const apart = lostBefore(life, other) ?? 0
     // this process was told of all that it removed, while they were in touch
@@ -139,17 +144,22 @@ export function nameOfLife ({ id, began }: Life): string {
   return `${began}.${id}`
 }
 
+/** A removal, who knew of it, and how many milliseconds before that one's end. */
+type Known = Announced & { readonly by: EndedLife, readonly ago: number }
+
 /** What was removed, as far as those knew that have stopped. */
 export class Removed {
-  readonly #byName = new Map<string, Array<Announced & { readonly by: EndedLife }>>()
+  readonly #byName = new Map<string, Array<Known>>()
 
   constructor (ended: readonly EndedLife[]) {
     for (const life of ended) {
-      for (const announced of life.removals) for (const name of namesIn(announced.removal)) this.#add(name, { ...announced, by: life })
+      for (const [i, announced] of life.removals.entries()) {
+        for (const name of namesIn(announced.removal)) this.#add(name, { ...announced, by: life, ago: life.removedAgo?.[i] ?? 0 })
+      }
     }
   }
 
-  #add (name: string, announced: Announced & { readonly by: EndedLife }): void {
+  #add (name: string, announced: Known): void {
     const known = this.#byName.get(name)
     if (known === undefined) this.#byName.set(name, [announced])
     else known.push(announced)
@@ -157,17 +167,20 @@ export class Removed {
 
   /** @param life - of the process that had the value @param heard - removals that it had heard of: its value came after them */
   has (group: string, { key, tags }: { key: string, tags: readonly string[] }, life: EndedLife, heard: ReadonlySet<Ticket>): boolean {
-    const isSuch = ({ by, ticket, removal }: Announced & { readonly by: EndedLife }): boolean => !heard.has(ticket) && concerns(removal, key, tags) && !hasHeardAllOf(by, life)
+    const isSuch = (known: Known): boolean => !heard.has(known.ticket) && concerns(known.removal, key, tags) && mayHaveMissed(life, known)
     return this.#byName.size > 0 && namesOfValue(group, key, tags).some(name => this.#byName.get(name)?.some(isSuch) === true)
   }
 }
 
 /**
- * Whether a process heard another one say goodbye. Not every process that ended before it: 1. a firewall refuses between the two, and the only member that reaches
- * both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
+ * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it: 1. a firewall refuses between the two, and the only
+ * member that reaches both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
  */
-function hasHeardAllOf (other: EndedLife, life: EndedLife): boolean {
-  return other.ended < life.ended && !life.others.includes(other.id) && lostBefore(life, other) === undefined && unmetSince(life, other) === undefined
+function mayHaveMissed (life: EndedLife, { by, ago }: Known): boolean {
+  if (by.ended >= life.ended || life.others.includes(by.id) || lostBefore(life, by) !== undefined) return true
+  const unmet = unmetSince(life, by)
+  // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may be days old
+  return unmet !== undefined && ago <= (between(unmet, by.at) ?? Infinity) + MISSED_MARGIN
 }
 
 /** How many milliseconds before its end a process gave another one up; undefined = it did not. */

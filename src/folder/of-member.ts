@@ -21,7 +21,8 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
     others: () => view.others(),
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
-    hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true,
+    // one that has ended meanwhile has told nothing: what it leaves in the folder does, if anything
+    hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
     holdSince: elapsed => { coherence.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.owner(key, group) === init.self,

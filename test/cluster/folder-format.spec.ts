@@ -6,11 +6,8 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Coherence } from '../../src/coherence/coherence.js'
-import { MAX_RECENT_REMOVALS } from '../../src/constants.js'
 import { bytes, json } from '../../src/index.js'
 import { startNode, stopNodes } from '../support/nodes.js'
-import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 
 const SECRET = 'the secret of a test vector'
@@ -64,26 +61,6 @@ describe('a folder of format 1', () => {
     const kinds = (await startNode({ cluster: 'vector', folder })).group('kinds')
     await until(() => kinds.stats().items === Object.keys(KINDS).length, { what: 'all values are taken up' })
     expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
-  })
-
-  it('gives no value back that was removed before its turn came, however many removals followed', async () => {
-    await copy('folder-1')
-    const turn = Promise.withResolvers<void>()
-    const restore = patch(Coherence, 'mayTakeOver', mayTakeOver => async function (this: Coherence) {
-      await turn.promise
-      return mayTakeOver.call(this)
-    })
-    try {
-      const kinds = (await startNode({ cluster: 'vector', folder })).group('kinds')
-      await kinds.remove('row')
-      const others = Array.from({ length: 1_000 }, (_, i) => `other ${i}`)
-      for (let removed = 0; removed <= MAX_RECENT_REMOVALS; removed += others.length) await kinds.removeMany(others)
-      turn.resolve()
-      await until(() => kinds.stats().items > 0, { what: 'the values are taken up' })
-      expect(await kinds.getMany(['row', 'tagged'])).to.deep.equal([undefined, 'tagged'])
-    } finally {
-      restore()
-    }
   })
 
   it('has a value that is longer than a part of its file', async () => {

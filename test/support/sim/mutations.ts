@@ -229,7 +229,7 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
   { name: 'values come back from a folder though a process was killed since', kind: 'restarts', from: 12, apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
   { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', from: 100, apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
-  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
+  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 80, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], removedAgo: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
   { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
   { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },

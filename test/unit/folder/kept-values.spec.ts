@@ -311,15 +311,43 @@ describe('values in a folder', () => {
     await (await machine.start({ a: '1' }).run()).stop()
     const patient = await machine.start({ b: '2' }).run(FOLDER_WINDOW)
     expect([...patient.values.keys()]).to.deep.equal(['b'])
+    expect(machine.warnings).to.have.length(1).and.to.match(/^keeps no values: a member has joined that does not share the folder/)
     await patient.stop()
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
   })
 
   it('do not come back when a process removed them that was never met, and stopped first', async () => {
-    const [process, unmet] = [await machine.start({ a: '1', b: '2' }).run(), await machine.start({}, { removals: [removal('a')] }).run()]
+    const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1', b: '2' }).run()]
     await unmet.stop()
     await process.stop()
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
+  })
+
+  it('nor when a third one, which was not met either, has deleted what that process left', async () => {
+    const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1' }).run()]
+    await unmet.stop()
+    await (await machine.start().run()).stop()
+    await process.stop()
+    expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
+  })
+
+  it('nor when a process that lived on has met a member that does not share the folder', async () => {
+    const [process, later] = [await machine.start({ a: '1' }).run(), await machine.start().run()]
+    process.kept.onMember(later.self, 'join')
+    await machine.clock.advance(1)
+    await process.stop()
+    later.kept.onMember('elsewhere', 'join')
+    await machine.clock.advance(1)
+    await later.stop()
+    expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
+  })
+
+  it('cost no warning where a group is made after they were deleted', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    const process = await machine.start().run(FOLDER_WINDOW)
+    process.kept.restore('g')
+    await machine.clock.advance(1_000)
+    expect(machine.warnings).to.deep.equal([])
   })
 
   it('wait for all that a living process has removed beside one that never met it', async () => {

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { MISSED_MARGIN } from '../../../src/constants.js'
 import { elapsedSince, Judge, Removed } from '../../../src/folder/lives.js'
 import type { EndedLife, Life } from '../../../src/folder/lives.js'
 
@@ -38,7 +39,7 @@ describe('values of a process that has ended', () => {
   it('are doubtful when it never met another one, which does not remember all the time that both lived', () => {
     const since = { time: 1_000, uptime: 1_000 }
     for (const [lives, completeFor, expected] of [[[], 2_000, undefined], [[], 1_999, 'forgotten'], [['2.b'], 1_999, undefined], [['0.b'], 1_999, 'forgotten']] as const) {
-      expect(doubt(ended('a', 1, 900, { met: { since, lives } }), { ended: [ended('b', 2, 3, { completeFor })] })).to.equal(expected)
+      expect(doubt(ended('a', 2, 900, { met: { since, lives } }), { ended: [ended('b', 2, 3, { completeFor })] })).to.equal(expected)
     }
   })
 
@@ -86,6 +87,13 @@ describe('removals that others heard of', () => {
     expect(has('g', 'k', [], [], ended('a', 1, 6))).to.equal(false)
     expect(has('g', 'k', [], [], ended('a', 1, 6, { others: ['b'] }))).to.equal(true)
     expect(has('g', 'k', [], [], ended('a', 1, 6, { lost: [['b', 1]] }))).to.equal(true)
+  })
+
+  it('concern what a process had that never met the other one, but for those from before it began', () => {
+    const life = ended('a', 4, 900, { met: { since: { time: 4_000, uptime: 4_000 }, lives: [] } })
+    for (const [ago, expected] of [[1_000 + MISSED_MARGIN, true], [1_001 + MISSED_MARGIN, false]] as const) {
+      expect(new Removed([ended('b', 1, 5, { removals, removedAgo: [ago, 0, 0] })]).has('g', { key: 'k', tags: [] }, life, new Set())).to.equal(expected)
+    }
   })
 })
 

@@ -1,0 +1,68 @@
+// Removals that a process must not miss while it takes values up from its folder: real nodes.
+
+import { expect } from 'chai'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Coherence } from '../../src/coherence/coherence.js'
+import { MAX_RECENT_REMOVALS } from '../../src/constants.js'
+import { bootstrap } from '../../src/index.js'
+import { addressOf, startNode, stopNodes } from '../support/nodes.js'
+import { all, patch } from '../support/patch.js'
+import { until } from '../support/until.js'
+import type { Group, StandaloneGroupcache } from '../../src/index.js'
+
+describe('a value in a folder does not come back', () => {
+  let folder: string
+  let restore = (): void => {}
+  beforeEach(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-removals-')) })
+  afterEach(async () => {
+    restore()
+    await stopNodes()
+    await rm(folder, { recursive: true })
+  })
+
+  async function leaveValues (node: StandaloneGroupcache): Promise<void> {
+    const group = node.group<string>('group')
+    for (const key of ['removed', 'kept']) await group.set(key, key)
+    await node.stop()
+  }
+
+  async function takenUp (group: Group<string, undefined>): Promise<unknown[]> {
+    await until(() => group.stats().items > 0, { what: 'the values are taken up' })
+    return group.getMany(['removed', 'kept'])
+  }
+
+  it('that was removed before its turn came, however many removals followed', async () => {
+    await leaveValues(await startNode({ folder }))
+    const turn = Promise.withResolvers<void>()
+    restore = patch(Coherence, 'mayTakeOver', mayTakeOver => async function (this: Coherence) {
+      await turn.promise
+      return mayTakeOver.call(this)
+    })
+    const group = (await startNode({ folder })).group<string>('group')
+    await group.remove('removed')
+    const others = Array.from({ length: 1_000 }, (_, i) => `other ${i}`)
+    for (let count = 0; count <= MAX_RECENT_REMOVALS; count += others.length) await group.removeMany(others)
+    turn.resolve()
+    expect(await takenUp(group)).to.deep.equal([undefined, 'kept'])
+  })
+
+  it('that a member removed which stops when it is asked about that', async () => {
+    const first = await startNode({ folder })
+    const asker = await startNode({ folder, weight: 0, discovery: [bootstrap([addressOf(first)])] })
+    for (const node of [first, asker]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+    await leaveValues(first)
+    await asker.group<string>('group').remove('removed')
+    restore = all(
+      // as if the removal were so long ago that members that meet do not tell each other of it
+      patch(Coherence, 'serveCatchUp', () => () => []),
+      patch(Coherence, 'hearFrom', hearFrom => async function (this: Coherence, ...args) {
+        await asker.stop()
+        return hearFrom.apply(this, args)
+      })
+    )
+    const next = await startNode({ folder, discovery: [bootstrap([addressOf(asker)])] })
+    expect(await takenUp(next.group<string>('group'))).to.deep.equal([undefined, 'kept'])
+  })
+})
