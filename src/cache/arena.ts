@@ -213,7 +213,7 @@ export class PackedKeys implements Keys {
   }
 
   set (slot: number, key: string): void {
-    this.#widener.reach(slot)
+    if (slot >= this.#widener.dueAt) this.#widener.reach(slot)
     const address = this.#arena.storeText(key)
     this.#address[slot] = address ?? NOWHERE
     this.#length[slot] = key.length

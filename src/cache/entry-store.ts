@@ -840,7 +840,7 @@ export class Slots<T> {
   take (uses = 0): number {
     const list = this.#hasNews && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
-    this.#widener.reach(slot)
+    if (slot >= this.#widener.dueAt) this.#widener.reach(slot)
     this.usedAt[slot] = this.#time.uses
     this.#list[slot] = list
     this.#setUses(slot, this.#hasNews ? uses : 0)

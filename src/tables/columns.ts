@@ -22,13 +22,14 @@ const WIDENED_WITHIN = 1 / 56
  * columns of a million entries it takes a tenth of a second, while gets wait.
  */
 export class Widener<Table> {
+  /** The slot at which the next step is due. All columns have the slots below it: for these nobody needs to call {@link reach}. */
+  dueAt: number
   readonly #table: Table
   readonly #columns: ReadonlyArray<Access<Table>>
   /** Slots that all columns have. */
   #size: number
-  /** Steps that are done, the slot at which the next one is due, and the column that is being made. */
+  /** Steps that are done, and the column that is being made. */
   #steps = 0
-  #dueAt: number
   #longer: Column | undefined
 
   /** @param size - the length of each column now */
@@ -36,12 +37,12 @@ export class Widener<Table> {
     this.#table = table
     this.#columns = columns
     this.#size = size
-    this.#dueAt = this.#nextDue()
+    this.dueAt = this.#nextDue()
   }
 
   /** All columns have the slot afterwards. */
   reach (slot: number): void {
-    while (slot >= this.#dueAt) this.#step()
+    while (slot >= this.dueAt) this.#step()
   }
 
   #step (): void {
@@ -59,7 +60,7 @@ export class Widener<Table> {
       this.#size = size
       this.#steps = 0
     }
-    this.#dueAt = this.#nextDue()
+    this.dueAt = this.#nextDue()
   }
 
   #nextDue (): number {

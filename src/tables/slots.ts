@@ -98,7 +98,7 @@ export class KeyIndex {
 
   /** @param key - one that is not there @param slot - one that no key is in */
   add (key: string, slot: number): void {
-    this.#widener.reach(slot)
+    if (slot >= this.#widener.dueAt) this.#widener.reach(slot)
     if (this.#size === this.#buckets) this.#split()
     this.#keys.set(slot, key)
     this.#hashes[slot] = this.hash(key)
@@ -245,7 +245,7 @@ export class UseOrder {
   /** @returns a slot that is not in use, as the one used last: the next number if all that there were are in use */
   take (list = 0): number {
     const slot = this.#unused.pop() ?? this.#count++
-    this.#widener.reach(LISTS + slot)
+    if (LISTS + slot >= this.#widener.dueAt) this.#widener.reach(LISTS + slot)
     this.#link(LISTS + slot, list)
     return slot
   }
