@@ -111,7 +111,7 @@ export class Judge {
   /** Another one has ended, too. */
   ofEnded (other: EndedLife, life: EndedLife): Doubt {
     const unmet = unmetSince(life, other)
-    // one that came later may have deleted what a third one left, which this process did not meet either
+    // a process that came later may have deleted what a third process left, which this one did not meet either
     if (unmet !== undefined && other.began > life.began) return 'forgotten'
     if (unmet !== undefined && (between(unmet, other.at) ?? Infinity) > other.completeFor) return 'forgotten'
     const apart = lostBefore(life, other) ?? 0

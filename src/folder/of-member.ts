@@ -21,7 +21,7 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
     others: () => view.others(),
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
-    // one that has ended meanwhile has told nothing: what it leaves in the folder does, if anything
+    // a member that has ended meanwhile has told nothing: the next look reads what it left in the folder
     hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
     holdSince: elapsed => { coherence.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
