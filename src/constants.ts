@@ -230,6 +230,11 @@ export const COPIED_BYTES_PER_MS = 16 * 1024
 export const COPY_CHECK = 2_000
 /** A `set` waits no longer for a second copy. While its member is silent, the next ones do not wait at all. */
 export const COPY_PATIENCE = 1_000
+/**
+ * After the loss of a machine the members that are left have so much to do that some fall silent for a second or two. So a silent member that was heard within this time counts as
+ * busy, and those who want its second copies wait for it. Members that died with the machine have been silent for longer when they are given up.
+ */
+export const BUSY_FOR = 3_000
 
 /** For so long after a change of the ring values are kept for their new owners, who ask for them before they ask the origin. */
 export const TAKE_OVER_WINDOW = 60_000

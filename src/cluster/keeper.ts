@@ -26,7 +26,7 @@
 
 import { Bond } from '../cache/lease.js'
 import { within } from '../clock.js'
-import { CATCH_UP_TIMEOUT, COPY_CHECK, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../constants.js'
+import { BUSY_FOR, CATCH_UP_TIMEOUT, COPY_CHECK, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../constants.js'
 import { ConnectionLostError, GroupNotFoundError } from '../errors.js'
 import { Heard } from '../coherence/take-over-check.js'
 import { MAX_COPIES, PING } from '../wire/messages.js'
@@ -201,8 +201,8 @@ export class Keeper {
     const askedAt = clock.now()
     const told = await Promise.all(view.ids.filter(id => id !== self).map(async id => {
       const peer = network.peer(id)
-      const isSilent = peer.isSilent || (peer.lastContact ?? askedAt) < (this.#silentSince.get(id) ?? -Infinity)
-      const isTold = isSilent ? undefined : await this.#hearWhileInTouch(id, elapsed)
+      const isLost = (peer.lastContact ?? askedAt) < (this.#silentSince.get(id) ?? -Infinity)
+      const isTold = isLost ? undefined : await this.#hearWhileInTouch(id, elapsed)
       if (isTold !== undefined) return isTold
       // it may be dead as well. If not, it says what it knows before it is answered anything
       this.#silentSince.set(id, askedAt)
@@ -215,11 +215,15 @@ export class Keeper {
   /** As {@link Coherence.hearFrom}. After the loss of a machine those who are left are busy: who is heard meanwhile is waited for, and not taken for dead. */
   async #hearWhileInTouch (id: string, elapsed: number): Promise<boolean | undefined> {
     const { network, coherence, clock } = this.#init
-    const askedAt = clock.now()
-    const telling = coherence.hearFrom(id, elapsed, CATCH_UP_TIMEOUT).then(isTold => ({ isTold }))
+    const peer = network.peer(id)
+    // a member that is not silent may have had nothing to say
+    const atLeastUntil = peer.isSilent ? -Infinity : clock.now() + MAX_STANDSTILL
+    let telling: Promise<{ isTold: boolean | undefined }> | undefined
     for (;;) {
-      const left = Math.max(askedAt, network.peer(id).lastContact ?? -Infinity) + MAX_STANDSTILL - clock.now()
-      const told = left <= 0 ? { isTold: undefined } : await within(clock, left, telling, () => undefined)
+      const left = Math.max(atLeastUntil, (peer.lastContact ?? -Infinity) + BUSY_FOR) - clock.now()
+      if (left <= 0) return undefined
+      telling ??= coherence.hearFrom(id, elapsed, CATCH_UP_TIMEOUT).then(isTold => ({ isTold }))
+      const told = await within(clock, left, telling, () => undefined)
       if (told !== undefined) return told.isTold
     }
   }

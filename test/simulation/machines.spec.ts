@@ -18,6 +18,8 @@ const TICK = 20
 const MOST_LOADED = 2
 /** Gets in a tick at each process. */
 const GETS = 2
+/** A member is silent for so long: others notice it, and it still trusts its memory. */
+const BUSY = 1_400
 
 class Machines extends CalmCluster {
   readonly #random: () => number
@@ -34,8 +36,8 @@ class Machines extends CalmCluster {
     await this.run(COPIED)
   }
 
-  /** @returns how many values were loaded, and what the slowest get took */
-  async callers (live: readonly SimNode[]): Promise<{ loads: number, slowest: number }> {
+  /** @param onTick - is told the milliseconds since the callers began @returns how many values were loaded, and what the slowest get took */
+  async callers (live: readonly SimNode[], onTick = (_elapsed: number): void => {}): Promise<{ loads: number, slowest: number }> {
     const before = this.origin.loads.length
     const gets: Array<Promise<number>> = []
     const get = async (node: SimNode): Promise<number> => {
@@ -43,8 +45,10 @@ class Machines extends CalmCluster {
       await node.group.get(KEYS[Math.floor(this.#random() * KEYS.length)] as string)
       return this.now - begin
     }
-    for (const end = this.now + FOUND_OUT; this.now < end; await this.run(TICK)) {
+    for (let elapsed = 0; elapsed < FOUND_OUT; elapsed += TICK) {
+      onTick(elapsed)
       for (const node of live) for (let i = 0; i < GETS; i++) gets.push(get(node))
+      await this.run(TICK)
     }
     const times = await this.done(Promise.all(gets))
     await this.done(Promise.all(live.map(({ group }) => group.getMany(KEYS))))
@@ -77,6 +81,24 @@ describe('with second copies, all that a place had', function () {
           expect(slowest).to.be.lessThan(isKilled ? 1_000 : 7_000)
         }
       }
+    })
+  }
+
+  for (const busyAt of [3_000, 3_400]) {
+    it(`is answered by a member that is too busy to answer for a moment, ${busyAt} ms after a machine was cut off`, async () => {
+      const cluster = new Machines(1, THREE_MACHINES)
+      await cluster.fill()
+      const [busy] = cluster.nodes
+      const dead = cluster.nodes.filter((_node, i) => i % 3 === 1)
+      const live = cluster.nodes.filter(node => !dead.includes(node))
+      cluster.cut(dead, live)
+      for (const node of dead) node.freeze()
+      const { loads, slowest } = await cluster.callers(live.filter(node => node !== busy), elapsed => {
+        if (elapsed === busyAt) busy.freeze()
+        if (elapsed === busyAt + BUSY) busy.thaw('as it came')
+      })
+      expect(loads).to.be.at.most(MOST_LOADED)
+      expect(slowest).to.be.lessThan(7_000)
     })
   }
 })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Lease } from '../../../src/cache/lease.js'
 import { Keeper } from '../../../src/cluster/keeper.js'
 import { Replicator } from '../../../src/cluster/replicator.js'
-import { COPY_DELAY, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../../../src/constants.js'
+import { BUSY_FOR, COPY_DELAY, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../../../src/constants.js'
 import { RecentRemovals } from '../../../src/coherence/removal-memory.js'
 import { TakeOverCheck } from '../../../src/coherence/take-over-check.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
@@ -43,6 +43,8 @@ class Successor {
   busy: Promise<void> | undefined
   /** When member c was last heard. */
   heardAt = 0
+  /** Whether member c leaves a ping unanswered. */
+  isSilent = false
   /** Members that were cut off. */
   readonly cut: string[] = []
   #lease: Lease
@@ -72,8 +74,9 @@ class Successor {
       },
       inherit: () => {}
     }
+    const heardAt = (): number => this.heardAt
     const members = (): string[] => this.#members
-    const peer = (id: string): Partial<Other> => ({ lastContact: this.heardAt, touch: async () => this.#lease, call: async <A>() => undefined as A, avoid: () => { this.cut.push(id) } })
+    const peer = (id: string): Partial<Other> => ({ get lastContact () { return heardAt() }, isSilent: this.isSilent, touch: async () => this.#lease, call: async <A>() => undefined as A, avoid: () => { this.cut.push(id) } })
     this.#keeper = new Keeper({
       self: 'me',
       view: { get: (id: string) => members().find(member => member === id), get ids () { return members() } },
@@ -209,6 +212,19 @@ describe('the second copy of a value', () => {
       expect(successor.cut).to.deep.equal(isHeard ? [] : ['c'])
       resolve()
       await settled()
+      expect((successor.bonds[0] as Bond).toldUntil).to.equal(Infinity)
+    }
+  })
+
+  it('counts when its owner has died while another member is silent, which is asked and not cut off if it was heard lately', async () => {
+    for (const [silence, isBusy] of [[BUSY_FOR - 1, true], [BUSY_FOR, false]] as const) {
+      const successor = new Successor()
+      await successor.take()
+      successor.loseTouch()
+      successor.isSilent = true
+      successor.heardAt = successor.clock.now() - silence
+      await successor.loseOwner()
+      expect([successor.asked.map(([id]) => id), successor.cut]).to.deep.equal(isBusy ? [['c'], []] : [[], ['c']])
       expect((successor.bonds[0] as Bond).toldUntil).to.equal(Infinity)
     }
   })
