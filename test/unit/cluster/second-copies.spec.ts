@@ -14,7 +14,7 @@ import { COPY, readFrame, writeFrame } from '../../../src/wire/messages.js'
 import type { Bond } from '../../../src/cache/lease.js'
 import type { KeeperInit } from '../../../src/cluster/keeper.js'
 import type { ReplicatorInit } from '../../../src/cluster/replicator.js'
-import type { Other } from '../../../src/peer/port.js'
+import type { Peer } from '../../../src/peer/network.js'
 import type { Copied, Copies } from '../../../src/wire/messages.js'
 import type { Announced, Ticket } from '../../../src/wire/removal.js'
 
@@ -76,7 +76,7 @@ class Successor {
     }
     const heardAt = (): number => this.heardAt
     const members = (): string[] => this.#members
-    const peer = (id: string): Partial<Other> => ({ get lastContact () { return heardAt() }, isSilent: this.isSilent, touch: async () => this.#lease, call: async <A>() => undefined as A, avoid: () => { this.cut.push(id) } })
+    const peer = (id: string): Partial<Peer> => ({ get lastContact () { return heardAt() }, isSilent: this.isSilent, touch: async () => this.#lease, call: async <A>() => undefined as A, avoid: () => { this.cut.push(id) } })
     this.#keeper = new Keeper({
       self: 'me',
       view: { get: (id: string) => members().find(member => member === id), get ids () { return members() } },
