@@ -46,8 +46,10 @@ export interface Found {
 export interface Fates {
   /** Of all under a lease; undefined = that depends on their places. */
   ofAll (lease: Lease | undefined): Fate | undefined
-  /** Of those at a place of the ring. */
-  at (place: number, lease: Lease | undefined): Fate
+  /** Who owns the keys at a place of the ring now. */
+  ownerAt (place: number): string | undefined
+  /** Of those under a lease whose keys a member owns now. */
+  of (owner: string | undefined, lease: Lease | undefined): Fate
 }
 
 /** Values of this member's own are at its heir or not, whoever that is. */
@@ -182,16 +184,16 @@ export class EntryStore<V> implements Home {
   /**
    * The ring has changed. All values are seen to in one go, so this is short for those that stay as they are.
    *
-   * @returns the slots of guests that are this member's own now, for {@link inherit}
+   * @returns lots of slots of guests that are this member's own now, for {@link inherit}
    */
-  reassign (fates: Fates): number[] {
-    let inherited: number[] = []
+  reassign (fates: Fates): Int32Array[] {
+    const inherited: Int32Array[] = []
     for (const { lease, fate, slots } of this.#changes(fates)) {
       if (typeof fate === 'object') {
         this.#putUnder(fate, slots)
         if (lease === undefined) this.#guests += slots.length
       } else if (fate === 'gone') for (const slot of slots) this.delete(this.#index.key(slot))
-      else inherited = inherited.concat(slots)
+      else inherited.push(slots)
     }
     return inherited
   }
@@ -201,7 +203,7 @@ export class EntryStore<V> implements Home {
    *
    * @param from - this store, or one with the same arena
    */
-  inherit (from: EntryStore<V>, slots: readonly number[], now: number, onOwned: ((key: string) => void) | undefined): void {
+  inherit (from: EntryStore<V>, slots: Int32Array, now: number, onOwned: ((key: string) => void) | undefined): void {
     if (from === this) {
       this.#putUnder(undefined, slots)
       this.#guests -= slots.length
@@ -232,38 +234,36 @@ export class EntryStore<V> implements Home {
   }
 
   /** The entries that do not stay as they are, in lots that go one way. */
-  #changes (fates: Fates): Array<{ lease: Lease | undefined, fate: Fate, slots: number[] }> {
-    const { place } = this.#slots
+  #changes (fates: Fates): Array<{ lease: Lease | undefined, fate: Fate, slots: Int32Array }> {
     const leases = new Set(this.#guests === 0 ? [] : this.#slots.lease)
     if (this.items > this.#guests) leases.add(undefined)
     else leases.delete(undefined)
+    const room = new Int32Array(this.items)
     return [...leases].flatMap(lease => {
       const stays = lease ?? 'own'
       const ofAll = fates.ofAll(lease)
-      if (ofAll !== undefined) return ofAll === stays ? [] : { lease, fate: ofAll, slots: this.#slotsUnder(lease) }
-      const lots = new Map<Fate, number[]>()
-      for (const slot of this.#slotsUnder(lease)) {
-        const fate = fates.at(place[slot] as number, lease)
-        if (fate !== stays && lots.get(fate)?.push(slot) === undefined) lots.set(fate, [slot])
-      }
-      return Array.from(lots, ([fate, slots]) => ({ lease, fate, slots }))
+      if (ofAll === stays) return []
+      const slots = this.#slotsUnder(lease, room)
+      if (ofAll !== undefined) return { lease, fate: ofAll, slots: slots.slice() }
+      return Array.from(byOwner(slots, this.#slots.place, fates), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
     })
   }
 
-  #slotsUnder (lease: Lease | undefined): number[] {
+  /** @param room - for all slots in use @returns the part of it that was filled */
+  #slotsUnder (lease: Lease | undefined, room: Int32Array): Int32Array {
     const { lease: leases, count } = this.#slots
-    const slots: number[] = []
+    let found = 0
     // indexOf is quick also where V8 has not optimised this, which runs seldom
-    if (lease !== undefined) for (let slot = leases.indexOf(lease); slot !== -1; slot = leases.indexOf(lease, slot + 1)) slots.push(slot)
-    else for (let slot = 0; slot < count; slot++) if (leases[slot] === undefined && this.#index.has(slot)) slots.push(slot)
-    return slots
+    if (lease !== undefined) for (let slot = leases.indexOf(lease); slot !== -1; slot = leases.indexOf(lease, slot + 1)) room[found++] = slot
+    else for (let slot = 0; slot < count; slot++) if ((slot >= leases.length || leases[slot] === undefined) && this.#index.has(slot)) room[found++] = slot
+    return room.subarray(0, found)
   }
 
-  #putUnder (after: Lease | undefined, slots: readonly number[]): void {
+  #putUnder (after: Lease | undefined, slots: Int32Array): void {
     const { lease, reader } = this.#slots
     for (const slot of slots) {
       put(lease, slot, after)
-      const shared = reader[slot]
+      const shared = slot < reader.length ? reader[slot] : undefined
       if (shared !== undefined) shared.lease = after
     }
   }
@@ -714,6 +714,27 @@ export class EntryStore<V> implements Home {
     }
     return entry
   }
+}
+
+/** Sorts slots by who owns their keys. They are counted first: arrays that grow would take as long as all the rest. */
+function byOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates, 'ownerAt'>): Map<string | undefined, Int32Array> {
+  const numbers = new Map<string | undefined, number>()
+  const counts: number[] = []
+  const numberAt = new Uint16Array(slots.length)
+  for (let i = 0; i < slots.length; i++) {
+    const owner = fates.ownerAt(places[slots[i] as number] as number)
+    let number = numbers.get(owner)
+    if (number === undefined) numbers.set(owner, number = counts.push(0) - 1)
+    numberAt[i] = number
+    counts[number] = counts[number] as number + 1
+  }
+  const lots = counts.map(count => new Int32Array(count))
+  for (let i = slots.length - 1; i >= 0; i--) {
+    const number = numberAt[i] as number
+    const lot = lots[number] as Int32Array
+    lot[counts[number] = counts[number] as number - 1] = slots[i] as number
+  }
+  return new Map(Array.from(numbers, ([owner, number]) => [owner, lots[number] as Int32Array]))
 }
 
 function costOf<V> (key: string, entry: Entry<V>): number {

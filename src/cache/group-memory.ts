@@ -551,7 +551,7 @@ export class GroupMemory<V> implements Tenant {
       return fate
     }
     this.#fates = fates
-    const byPlace: Fates = { ofAll: () => undefined, at: (place, lease) => fateOf(ring.ownerAt(place), lease) }
+    const byPlace: Fates = { ofAll: () => undefined, ownerAt: place => ring.ownerAt(place), of: fateOf }
     // copies are kept only from the owner of their keys, and values become this member's own only by the ring: so their leases say whose they were
     const byOwner: Fates = {
       ...byPlace,
@@ -564,7 +564,7 @@ export class GroupMemory<V> implements Tenant {
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
       const inherited = store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace)
-      this.#main.inherit(store, inherited, now, this.#onOwned)
+      for (const slots of inherited) this.#main.inherit(store, slots, now, this.#onOwned)
       hasInherited ||= inherited.length > 0
     }
   }
