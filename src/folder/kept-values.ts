@@ -3,14 +3,15 @@
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../clock.js'
-import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
+import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../constants.js'
 import { messageOf } from '../errors.js'
-import { putLast } from '../limits.js'
+import { Company } from './company.js'
 import { elapsedSince, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Ticket } from '../wire/removal.js'
+import type { CompanyInit } from './company.js'
 import type { EndedLife, Life, Moment, Testament } from './lives.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 
@@ -24,7 +25,7 @@ export interface KeptGroup {
   }
 }
 
-export interface KeptValuesInit {
+export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   /** The peer id of this process. */
   self: string
   storage: Storage
@@ -32,8 +33,6 @@ export interface KeptValuesInit {
   groups: ReadonlyMap<string, KeptGroup>
   /** Peer ids of the other members. */
   others: () => readonly string[]
-  /** Asks the host of a process whether that is dead. Never rejects. */
-  isDead: (id: string) => Promise<boolean>
   /** Whether this process has looked for other members wherever it can. */
   hasLooked: () => boolean
   /** Hears from a member what was removed in so many milliseconds. @returns false = it does not know all of it */
@@ -64,11 +63,6 @@ const NOTHING: Estate = { lives: [], removed: new Removed([]) }
 /** Milliseconds between two looks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
-/**
- * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another folder, and ends; 2. the next one here is
- * alone for a moment, and stops; 3. the other one removes a value, and stops; 4. a third one starts here, and nobody tells it.
- */
-const STRANGERS = 'strangers'
 
 export class KeptValues {
   readonly #init: KeptValuesInit
@@ -78,36 +72,28 @@ export class KeptValues {
   /** Undefined = the folder cannot be used. */
   #estate: Promise<Estate> | undefined
   readonly #reading = new Set<Promise<void>>()
-  /** Members that were lost, and may live: what they removed since is known to nobody here. */
-  readonly #apart = new Set<string>()
-  /** All that were lost, and when; at most MAX_MEMBERS. */
-  readonly #lost = new Map<string, number>()
-  /** The lives of members that this process has met, by {@link nameOfLife}; at most MAX_MEMBERS. */
-  readonly #met = new Map<string, true>()
-  /** An earlier process has met a member that does not share the folder, and this one has not lived long enough to know that there is none any more. */
-  #fearsStrangers = false
-  /** A member that does not share the folder. When nobody runs here, it may come, remove something, and go. */
-  #stranger: string | undefined
+  readonly #company: Company
   #isOver = false
 
   constructor (init: KeptValuesInit) {
     this.#init = init
+    this.#company = new Company(init)
   }
 
   /** Leaves a mark that this process lives. To be called before it answers anybody. Never rejects. */
   async begin (): Promise<void> {
     this.#isOver = false
-    this.#estate = this.#stranger = undefined
+    this.#estate = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
-    this.#met.clear()
+    this.#company.begin()
     await this.#orWarn('keeps no values', async () => {
       const names = await this.#init.storage.list()
       const before = livesIn(names)
-      this.#fearsStrangers = names.includes(STRANGERS)
+      this.#company.find(names)
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
-      this.#estate = isCleared || this.#fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
+      this.#estate = isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // those that were there before
       for (const group of this.#init.groups.keys()) this.restore(group)
@@ -153,31 +139,9 @@ export class KeptValues {
 
   /** A member has come, has left, or was given up. */
   onMember (id: string, kind: 'join' | 'leave' | 'fail'): void {
-    if (kind === 'fail') void this.#lose(id)
-    else {
-      this.#apart.delete(id)
-      this.#lost.delete(id)
-    }
-    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
-  }
-
-  /** The host is asked now: what lives on apart, and dies later, may have removed something. */
-  async #lose (id: string): Promise<void> {
-    this.#apart.add(id)
-    putLast(this.#lost, id, this.#init.clock.now(), MAX_MEMBERS)
-    if (await this.#init.isDead(id)) this.#apart.delete(id)
-  }
-
-  /** Whoever shares the folder has left a mark before it joins. */
-  async #meet (id: string): Promise<void> {
-    let life: Life | undefined
-    try {
-      life = (await this.#lives()).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
-    } finally {
-      if (life === undefined) this.#stranger = id
-    }
-    if (life === undefined) await this.#init.storage.append(STRANGERS, new Uint8Array())
-    else putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    if (kind === 'fail') void this.#company.lose(id)
+    else this.#company.heardFrom(id)
+    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#company.meet(id, this.#lives()))
   }
 
   /** Takes up what there is of a group. Hot values come first. Never rejects. */
@@ -298,9 +262,7 @@ export class KeptValues {
     this.#estate &&= Promise.resolve(NOTHING)
     await this.#orWarn('cannot clear its folder', async () => {
       await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
-      if (!this.#fearsStrangers || this.#stranger !== undefined) return
-      await this.#init.storage.remove(STRANGERS)
-      this.#fearsStrangers = false
+      await this.#company.settle()
     })
   }
 
@@ -330,13 +292,13 @@ export class KeptValues {
       const { storage, keys, removals, moment, clock, warn } = this.#init
       const part = partName(this.#life)
       try {
-        const unsure = [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
-        if (unsure.length === 0 && this.#fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
+        const { unsure, fearsStrangers } = this.#company
+        if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
         const writtenAt = clock.now()
-        const groups = unsure.length === 0 && !this.#fearsStrangers ? await this.#write(part, end, maxBytes) : []
-        const lost = Array.from(this.#lost, ([id, at]) => [id, clock.now() - at] as const)
+        const groups = unsure.length === 0 && !fearsStrangers ? await this.#write(part, end, maxBytes) : []
+        const { lost } = this.#company
         const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
-        const met = { since: this.#since.moment, lives: [...this.#met.keys()] }
+        const met = { since: this.#since.moment, lives: this.#company.met }
         await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, met, ...removals(), groups, writtenFor: clock.now() - writtenAt, at: moment() } satisfies Testament)
         await about.end()
         const ended = nextNumber(await this.#lives())
