@@ -7,6 +7,8 @@ import type * as library from '../src/index.js'
 const KEYS = 1_000
 const LOCAL_GETS = 200_000
 const REMOTE_GETS = 4_000
+const STORES = 20_000
+const FULL_BYTES = 2 * 1024 * 1024
 const ROUNDS = 7
 
 const { bootstrap, createGroupcache } = await import(pathToFileURL(join(process.argv[2] as string, 'index.js')).href) as typeof library
@@ -21,18 +23,26 @@ const keysOf = (name: string): string[] => Array.from({ length: 4 * KEYS }, (_, 
 const [far, near] = [keysOf('owner'), keysOf('asker')]
 await Promise.all([theirs.getMany(far), ours.getMany(near)])
 
-async function getAll (keys: readonly string[], count: number, inFlight: number): Promise<void> {
+const alone = await createGroupcache({ ...options, cluster: 'alone', discovery: [] })
+const full = alone.group<string>('group', { load, maxBytes: FULL_BYTES })
+let stored = 0
+
+/** Gets the value that is due at a turn. */
+type Get = (turn: number) => Promise<string>
+const inTurn = (keys: readonly string[]): Get => turn => ours.get(keys[turn % keys.length] as string)
+
+async function getAll (get: Get, count: number, inFlight: number): Promise<void> {
   let next = 0
-  const loop = async (): Promise<void> => { while (next < count) await ours.get(keys[next++ % keys.length] as string) }
+  const loop = async (): Promise<void> => { while (next < count) await get(next++) }
   await Promise.all(Array.from({ length: inFlight }, loop))
 }
 
 /** Nanoseconds of the processor for each get, of both ends: the median of some rounds. */
-async function cost (keys: readonly string[], count: number, inFlight: number): Promise<number> {
+async function cost (get: Get, count: number, inFlight: number): Promise<number> {
   const costs: number[] = []
   for (let round = 0; round < ROUNDS; round++) {
     const before = process.cpuUsage()
-    await getAll(keys, count, inFlight)
+    await getAll(get, count, inFlight)
     const { user, system } = process.cpuUsage(before)
     costs.push((user + system) * 1e3 / count)
   }
@@ -40,8 +50,9 @@ async function cost (keys: readonly string[], count: number, inFlight: number): 
 }
 
 console.log(JSON.stringify({
-  'a hit in memory': await cost(near, LOCAL_GETS, 1),
-  'a remote get, 1 in flight': await cost(far, REMOTE_GETS, 1),
-  'a remote get, 64 in flight': await cost(far, 4 * REMOTE_GETS, 64)
+  'a hit in memory': await cost(inTurn(near), LOCAL_GETS, 1),
+  'a remote get, 1 in flight': await cost(inTurn(far), REMOTE_GETS, 1),
+  'a remote get, 64 in flight': await cost(inTurn(far), 4 * REMOTE_GETS, 64),
+  'a new value in a full cache': await cost(() => full.get(`key-${stored++}`), STORES, 1)
 }))
-await Promise.all([owner, asker].map(node => node.stop()))
+await Promise.all([owner, asker, alone].map(node => node.stop()))

@@ -1,4 +1,4 @@
-// What a get costs the processor in two builds, before and after a change: from memory, and from another member. Processes of both take turns.
+// What a get costs the processor in two builds, before and after a change: from memory, from another member, and from a loader that costs nothing. Processes of both take turns.
 //
 //   git worktree add /tmp/before COMMIT && (cd /tmp/before && npm ci && npm run build)
 //   npm run build && node --import tsx bench/get-cost.ts --before /tmp/before/dist [--after dist] [--rounds 12]
