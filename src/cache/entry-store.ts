@@ -245,7 +245,7 @@ export class EntryStore<V> implements Home {
       if (ofAll === stays) return []
       const slots = this.#slotsUnder(lease, room)
       if (ofAll !== undefined) return { lease, fate: ofAll, slots: slots.slice() }
-      return Array.from(byOwner(slots, this.#slots.place, fates), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
+      return Array.from(slotsByOwner(slots, this.#slots.place, fates), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
     })
   }
 
@@ -717,7 +717,7 @@ export class EntryStore<V> implements Home {
 }
 
 /** Sorts slots by who owns their keys. They are counted first: arrays that grow would take as long as all the rest. */
-function byOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates, 'ownerAt'>): Map<string | undefined, Int32Array> {
+function slotsByOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates, 'ownerAt'>): Map<string | undefined, Int32Array> {
   const numbers = new Map<string | undefined, number>()
   const counts: number[] = []
   const numberAt = new Uint16Array(slots.length)
