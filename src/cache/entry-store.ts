@@ -48,7 +48,7 @@ export interface Fates {
   ofAll (lease: Lease | undefined): Fate | undefined
   /** Who owns the keys at a place of the ring now. */
   ownerAt (place: number): string | undefined
-  /** Of those under a lease whose keys a member owns now. */
+  /** The fate of the values under `lease` whose keys `owner` owns now. */
   of (owner: string | undefined, lease: Lease | undefined): Fate
 }
 
@@ -184,7 +184,7 @@ export class EntryStore<V> implements Home {
   /**
    * The ring has changed. All values are seen to in one go, so this is short for those that stay as they are.
    *
-   * @returns lots of slots of guests that are this member's own now, for {@link inherit}
+   * @returns the slots of guests that are this member's own now, in groups, for {@link inherit}
    */
   reassign (fates: Fates): Int32Array[] {
     const inherited: Int32Array[] = []
