@@ -1,6 +1,7 @@
 // The web server of an application, which has to end before the cache that its requests need.
 
 import { InvalidParametersError } from '@libp2p/interface'
+import { nextRound } from './clock.js'
 import { show } from './errors.js'
 import { durationOption, optionsObject } from './validation.js'
 import type { Server } from 'node:http'
@@ -9,6 +10,8 @@ import type { Server } from 'node:http'
 const LAST_USE = 300
 /** Milliseconds between two looks for connections whose requests were answered. */
 const SWEEP = 200
+/** Milliseconds. After a round of the event loop that is this short, next to nothing is unread. */
+const SHORT_ROUND = 2
 /** Milliseconds. */
 const DEFAULT_TIMEOUT = 5_000
 
@@ -42,9 +45,26 @@ export async function endServer ({ server, timeout }: StopOptions & { timeout: n
   // a client that keeps its connection open would otherwise go on asking
   server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
   await new Promise(resolve => { setTimeout(resolve, LAST_USE) })
-  const sweep = setInterval(() => { server.closeIdleConnections() }, SWEEP)
+  await caughtUp()
+  const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
   const late = setTimeout(() => { server.closeAllConnections() }, timeout)
   await new Promise(resolve => { server.close(resolve) })
   clearInterval(sweep)
   clearTimeout(late)
+}
+
+/**
+ * Resolves when the process has read what has come, or stays too busy for that. Node takes a connection for idle until it has read the request: 1. the process is busy with a hand-over;
+ * 2. a request comes; 3. idle connections are closed, and the request fails.
+ */
+async function caughtUp (): Promise<void> {
+  const round = (): Promise<void> => new Promise(resolve => { nextRound(resolve) })
+  const end = performance.now() + LAST_USE
+  // the rest of this round may read nothing
+  await round()
+  let began: number
+  do {
+    began = performance.now()
+    await round()
+  } while (performance.now() > began + SHORT_ROUND && began < end)
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Agent, createServer, request } from 'node:http'
+import { connect } from 'node:net'
 import { constants } from 'node:os'
 import { stopOnSignals } from '../../src/stop-on-signals.js'
 import { settled } from '../support/fake-clock.js'
@@ -133,6 +134,24 @@ describe('stopping on a signal', () => {
     await until(() => killed.length === 2, { what: 'the process ends' })
     expect([said, pause?.ms]).to.deep.equal(['close', 300])
     agent.destroy()
+  }))
+
+  it('answers a request that has come while the process was busy, and is not read yet', () => withoutKilling(async killed => {
+    const server = createServer((_request, response) => { response.end('answered') }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    const ask = (): Promise<unknown[]> => {
+      client.write('GET / HTTP/1.1\r\nhost: shop\r\n\r\n')
+      return once(client, 'data')
+    }
+    await ask()
+    stopOnSignals({ stop: async () => {} }, { server, signals: ['SIGUSR2'] })
+    const [pause] = heldTimers(() => { process.emit('SIGUSR2', 'SIGUSR2') })
+    const answer = ask().then(String, String)
+    pause?.task()
+    const said = await answer
+    await until(() => killed.length === 2, { what: 'the process ends' })
+    expect(said).to.match(/^HTTP\/1.1 200 .*answered$/s)
   }))
 
   it('closes connections whose requests take too long', () => withoutKilling(async killed => {
