@@ -15,7 +15,7 @@ export interface Shops {
   end (): Promise<void>
 }
 
-const WORKERS = 4
+export const WORKERS = 4
 
 /** @throws MissingError without PostgreSQL */
 export async function openShops (names: readonly CacheName[], seed: number): Promise<Shops> {
