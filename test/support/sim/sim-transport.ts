@@ -172,8 +172,8 @@ export class SimTransport {
     signal.addEventListener('abort', onAbort)
     end.transmit(() => {
       const answer = (taken: Taken): void => { end.other.transmit(() => { resolve(taken) }) }
-      // who does not take it says nothing
-      end.peer.core.take(this.#node.id, offer).then(answer, () => {})
+      // who does not take it ends the stream
+      end.peer.core.take(this.#node.id, offer).then(answer, () => { end.other.transmit(() => { reject(named('StreamResetError')) }) })
     })
     return promise.finally(() => {
       stay()
