@@ -131,7 +131,8 @@ export class NoiseMessages implements Decoder {
       this.#highByte = undefined
       const end = at + length
       if (end > bytes.length) {
-        this.#partial = new Uint8Array(length)
+        // handed on only when all of it is written
+        this.#partial = Buffer.allocUnsafeSlow(length)
         this.#filled = 0
       } else {
         // an empty one says nothing

@@ -1,14 +1,16 @@
-// What is short takes a short way. A message passes four layers between a stream and its socket: Yamux, Noise, TCP, and Node's own. Each has lists and
+// What need not wait takes a short way. A message passes four layers between a stream and its socket: Yamux, Noise, TCP, and Node's own. Each has lists and
 // queues, and tells the next one by an event; for a small request that takes longer than all that is done with it. While nothing waits in any of
-// these, a message can go through all of them in one step, with the same bytes on the wire and the same outcome for each layer.
+// these, a message can go through all of them in one step, with the same bytes on the wire and the same outcome for each layer. And it is known then when nobody reads the encrypted bytes any more.
 //
 // There is no option for that. So this replaces a method of our streams, and one of their connections, where all is as it is known to be. In any other
 // case, and wherever something waits, is paused, or ends, the usual way is taken.
 
 import { Uint8ArrayList } from 'uint8arraylist'
+import { MIN_RELEASED_BYTES, release } from '../tables/release.js'
 import { lapsed } from './lapsed.js'
 import { trafficOf } from './traffic-meters.js'
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Socket } from 'node:net'
 
 type Bytes = Uint8Array | Uint8ArrayList
 
@@ -28,7 +30,7 @@ interface Layer {
 }
 
 /** Of `@libp2p/tcp` 11. */
-interface Tcp extends Layer { socket: { write: (bytes: Uint8Array) => boolean } }
+interface Tcp extends Layer { socket: Pick<Socket, 'writableLength' | 'listenerCount'> & { write: (bytes: Uint8Array) => boolean } }
 
 /** Of `@libp2p/noise` 17. */
 interface Noise extends Layer {
@@ -64,8 +66,8 @@ interface Muxer {
 /** Of a data frame without flags: 0 · 0 · 0 · 0 · stream u32 · length u32. */
 const HEADER_BYTES = 12
 const ESTABLISHED = 3
-/** Of a message that takes the short way; for longer ones it would be no shorter. */
-const MAX_BYTES = 16 * 1024
+/** Of a frame that is one message of Noise, with its header and the tag of 16 bytes. */
+const MAX_FRAME_BYTES = 65_535 - 16 - HEADER_BYTES
 /** From here on Noise encrypts part by part, and a copy that joins them first would be one too many. */
 const MIN_PARTS_BYTES = 1_100
 
@@ -80,7 +82,7 @@ const ways = new WeakMap<object, ShortWay>()
 /** By stream: who hears its messages, and needs no event for that. */
 const listeners = new WeakMap<object, (message: Message) => void>()
 
-/** @returns whether short messages on this connection may take the short way: only over TCP, with Noise and Yamux */
+/** @returns whether messages on this connection may take the short way: only over TCP, with Noise and Yamux */
 export function shortenWay (connection: Connection): boolean {
   const { muxer, maConn: tcp } = connection as unknown as { muxer?: Partial<Muxer>, maConn?: Partial<Tcp> }
   if (tcp?.socket === undefined || isCounted(tcp)) return false
@@ -108,8 +110,13 @@ export function sendShortly (stream: Stream): void {
   const { send } = known
   known.send = data => {
     if (traffic !== undefined) traffic.sent += data.byteLength
-    return way?.send(known, data) ?? send.call(known, data)
+    return way === undefined ? send.call(known, data) : way.send(known, data, send)
   }
+}
+
+/** Whether all that the stream was given is encrypted by now, so that its bytes may be written over. False where that is not known. */
+export function hasCopiedAll (stream: Stream): boolean {
+  return ways.get(stream)?.hasCopiedAll(stream as unknown as YamuxStream) === true
 }
 
 /** As `addEventListener('message')`, for a stream that has no other such listener. What comes the short way is told without an event. */
@@ -194,20 +201,42 @@ class ShortWay {
 
   // ---- from a stream to the socket ----
 
-  /** @returns whether more may be sent, as the stream itself would; undefined = nothing was done: this has to take the usual way */
-  send (stream: YamuxStream, data: Bytes): boolean | undefined {
+  /** Sends frame after frame while nothing waits, and the rest by `usualWay`. @returns whether more may be sent, as the stream itself would */
+  send (stream: YamuxStream, data: Bytes, usualWay: YamuxStream['send']): boolean {
+    const most = Math.min(MAX_FRAME_BYTES, stream.maxMessageSize)
+    if (data.byteLength <= most) return this.#sendFrame(stream, data) ?? usualWay.call(stream, data)
+    const rest = new Uint8ArrayList(data)
+    for (;;) {
+      const frame = rest.sublist(0, Math.min(most, rest.byteLength))
+      const hasRoom = this.#sendFrame(stream, frame)
+      if (hasRoom === undefined) return usualWay.call(stream, rest)
+      rest.consume(frame.byteLength)
+      if (rest.byteLength === 0) return hasRoom
+    }
+  }
+
+  /** @returns whether the socket has room for more; undefined = nothing was done: this has to take the usual way */
+  #sendFrame (stream: YamuxStream, data: Bytes): boolean | undefined {
     const length = data.byteLength
-    if (!this.#isOpen || length === 0 || length > MAX_BYTES || length > stream.sendWindowCapacity || length > stream.maxMessageSize || stream.state !== ESTABLISHED) return undefined
+    if (!this.#isOpen || length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
     const [noise, tcp] = [this.#noise, this.#tcp]
     if (!isWritable(stream) || !isWritable(noise) || !isWritable(tcp)) return undefined
     const bytes = this.#sealed(stream.streamId, data)
     noise.metrics?.encryptedPackets.increment()
     stream.sendWindowCapacity -= length
-    if (tcp.socket.write(bytes)) return true
+    if (tcp.socket.write(bytes)) {
+      // the system has all of it
+      if (length >= MIN_RELEASED_BYTES && tcp.socket.writableLength === 0) release(bytes)
+      return true
+    }
     // each layer waits until the socket says that it has room
     tcp.writableNeedsDrain = noise.writableNeedsDrain = true
     for (const each of this.#muxer.streams) each.onMuxerNeedsDrain()
     return false
+  }
+
+  hasCopiedAll (stream: YamuxStream): boolean {
+    return this.#isOpen && isWritable(stream) && isWritable(this.#noise)
   }
 
   /** A data frame of Yamux in a message of Noise, with its length. */
@@ -223,6 +252,8 @@ class ShortWay {
     const bytes = Buffer.allocUnsafe(2 + sealed.byteLength)
     bytes.writeUInt16BE(sealed.byteLength, 0)
     join(sealed, bytes, 2)
+    // parts are the cipher's own
+    if (!(sealed instanceof Uint8Array)) for (const part of sealed) release(part)
     return bytes
   }
 
@@ -230,13 +261,20 @@ class ShortWay {
 
   #receive (bytes: Uint8Array): void {
     const noise = this.#noise
+    // our decoder copies the beginning of a message; another one may keep it as it is. So may whoever else listens to the socket
+    let isSpent = bytes.length >= MIN_RELEASED_BYTES && noise.decoder.isBetween !== undefined && this.#tcp.socket.listenerCount('data') === 1
     try {
       for (const message of isOneMessage(bytes, noise) ? [bytes.subarray(2)] : noise.decoder.decode(bytes)) {
-        const plain = noise.decrypt(message)
+        const plain = noise.decrypt(message).subarray()
+        // a short message is decrypted where it lies
+        if (isSpent && plain.buffer === bytes.buffer) isSpent = false
+        // one that came in several reads has a buffer of its own
+        if (message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
         // the one before may have ended the connection, or had it pause
-        if (isReadable(noise)) this.#takeFrames(plain.subarray())
+        if (isReadable(noise)) this.#takeFrames(plain)
         else noise.onData(plain)
       }
+      if (isSpent) release(bytes)
     } catch (err) {
       noise.abort(err as Error)
     }

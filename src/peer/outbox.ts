@@ -2,6 +2,7 @@
 
 import { afterPromises, nextRound, rightAfter } from '../clock.js'
 import { ConnectionLostError } from '../errors.js'
+import { hasCopiedAll } from '../libp2p/short-cut.js'
 import { FrameWriter } from '../wire/frame-writer.js'
 import type { Clock, Timer } from '../clock.js'
 import type { Room } from '../wire/rooms.js'
@@ -106,6 +107,7 @@ export class Outbox {
       const bytes = this.frames.take()
       this.#given += bytes.byteLength
       this.#isBlocked = !this.#stream.send(bytes)
+      if (hasCopiedAll(this.#stream)) this.frames.rewind()
       this.#onSent()
       if (this.#isBlocked) this.#watch()
       else this.#sent = -1

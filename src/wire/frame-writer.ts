@@ -181,6 +181,11 @@ export class FrameWriter {
     return parts.length === 1 ? parts[0] as Uint8Array : new Uint8ArrayList(...parts)
   }
 
+  /** Nobody reads any more what was taken: the next frames are written over it, and no new buffer is needed for them. */
+  rewind (): void {
+    if (this.byteLength === 0) this.#start = this.#end = 0
+  }
+
   #part (piece: Piece | undefined): void {
     if (piece === undefined) return
     const lengthAt = this.#head(FrameType.part, piece.id, 4)

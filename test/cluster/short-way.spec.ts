@@ -1,16 +1,22 @@
-// Short messages take a short way between stream and socket: over real connections, all comes as it was sent, whichever way the other end takes.
+// Messages take a short way between stream and socket: over real connections, all comes as it was sent, whichever way the other end takes.
 
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Registry } from 'prom-client'
 import { listenShortly, sendShortly, shortenWay } from '../../src/libp2p/short-cut.js'
+import { Outbox } from '../../src/peer/outbox.js'
+import { FrameReader } from '../../src/wire/frame-reader.js'
+import { HEAD_BYTES, idOf } from '../../src/wire/frames.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Socket } from 'node:net'
 
 const PROTOCOL = '/test/1.0.0'
+/** Any but that of a part. */
+const FRAME_TYPE = 99
 
 interface Ends {
   near: Stream
@@ -18,6 +24,7 @@ interface Ends {
   /** Messages that Noise was given by the usual way, at the near end. */
   usual: () => number
   connection: Connection
+  sockets: { near: Socket, far: Socket }
 }
 
 /** One byte after the other, so that one that is missing, or twice there, is found. */
@@ -55,7 +62,22 @@ async function open (farTakesIt: boolean): Promise<Ends> {
   near.send(part(0, 1))
   const far = await accepted.promise
   for (const stream of [near, far]) sendShortly(stream)
-  return { near, far, connection, usual: () => usual }
+  return { near, far, connection, usual: () => usual, sockets: { near: socketOf(connection), far: socketOf(b.libp2p.getConnections()[0]) } }
+}
+
+function socketOf (connection: Connection | undefined): Socket {
+  return (connection as unknown as { maConn: { socket: Socket } }).maConn.socket
+}
+
+/** @returns the long buffers that a method of a socket is called with, from now on */
+function longBuffers (socket: Socket, method: 'write' | 'push'): Uint8Array[] {
+  const buffers: Uint8Array[] = []
+  const original: (bytes: Uint8Array) => boolean = socket[method].bind(socket)
+  socket[method] = (bytes: unknown) => {
+    if (bytes instanceof Uint8Array && bytes.length > 10_000) buffers.push(bytes)
+    return original(bytes as Uint8Array)
+  }
+  return buffers
 }
 
 /** As all layers are known to be. */
@@ -74,7 +96,7 @@ function wayOf (change: { stream?: object, tcp?: object, below?: object }): stri
   return took
 }
 
-describe('what is short', () => {
+describe('a message of a stream', () => {
   afterEach(stopNodes)
 
   it('takes the usual way in a private network, of which nobody is warned', async () => {
@@ -104,6 +126,43 @@ describe('what is short', () => {
     expect(wayOf({ tcp: { listenerCount: () => 2 } })).to.deep.equal(['usual'])
   })
 
+  it('leaves no garbage of what was written to the socket, or read from it', async () => {
+    const { near, far, sockets } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    const buffers = [longBuffers(sockets.near, 'write'), longBuffers(sockets.far, 'push')]
+    near.send(part(1, 20_000))
+    await until(() => read.bytes === 20_001)
+    expect(buffers.map(each => each.map(({ length }) => length))).to.deep.equal([[0], [0]])
+  })
+
+  it('stays as it came for whoever else listens to the socket', async () => {
+    const { near, far, sockets } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    let heard = 0
+    sockets.far.on('data', ({ length }: Buffer) => { heard += length })
+    near.send(part(1, 20_000))
+    await until(() => read.bytes === 20_001)
+    expect(heard).to.be.above(20_000)
+  })
+
+  it('has the next frames written where those lay that have left', async () => {
+    const { near } = await open(true)
+    const outbox = new Outbox(near, { onFailure: err => { throw err } })
+    const places = new Set<number>()
+    const send = near.send.bind(near)
+    near.send = data => {
+      places.add((data as Uint8Array).byteOffset)
+      return send(data)
+    }
+    for (let id = 0; id < 3; id++) {
+      outbox.frames.frame(FRAME_TYPE, id, part(id, 100))
+      outbox.flush()
+    }
+    expect([...places]).to.deep.equal([0])
+  })
+
   for (const farTakesIt of [true, false]) {
     describe(`to a peer that ${farTakesIt ? 'takes the short way, too' : 'takes the usual way'}`, () => {
       it('goes past the queues between, and comes as it was sent, beside what is long', async () => {
@@ -127,6 +186,42 @@ describe('what is short', () => {
           if (random() < 0.3) await new Promise(resolve => { setImmediate(resolve) })
         }
         await until(() => there.bytes === sent[0] && back.bytes === sent[1], { what: `all has come, seed ${seed}` })
+      })
+
+      it('goes past them in several frames where it is long, and stays as it came for a reader that keeps it', async () => {
+        const { near, far, usual } = await open(farTakesIt)
+        const kept: Uint8Array[] = []
+        listenShortly(far, ({ data }) => { kept.push(...data instanceof Uint8Array ? [data] : data) })
+        await until(() => kept.length === 1)
+        const before = usual()
+        let sent = 1
+        // short ones are decrypted where they lie, in what the socket has read together with long ones
+        for (const length of [70_000, 100, 5_000, 100, 30_000, 100]) {
+          const bytes = part(sent, length)
+          near.send(bytes)
+          expect(bytes.length).to.equal(length)
+          if (sent === 1) expect(usual() - before, 'messages that went the usual way').to.equal(0)
+          sent += length
+        }
+        await until(() => kept.reduce((sum, { length }) => sum + length, 0) === sent, { what: 'all has come, and is still there' })
+        expect(Buffer.compare(Buffer.concat(kept), part(0, sent))).to.equal(0)
+      })
+
+      it('is not written over while it waits', async () => {
+        const { near, far } = await open(farTakesIt)
+        await once(far, 'message')
+        const isRight: boolean[] = []
+        const reader = new FrameReader(frame => { isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0) })
+        listenShortly(far, ({ data }) => { reader.pushAll(data) })
+        const outbox = new Outbox(near, { onFailure: err => { throw err } })
+        // more than the window of the stream has room for
+        for (let id = 0; id < 100; id++) {
+          outbox.frames.frame(FRAME_TYPE, id, part(id, 10_000))
+          outbox.flush()
+        }
+        expect(near.writeBufferLength).to.be.above(0)
+        await until(() => isRight.length === 100, { what: 'all has come' })
+        expect(isRight).not.to.include(false)
       })
 
       it('waits where the other end does not read, and all comes once it does', async () => {
