@@ -136,6 +136,17 @@ describe('a message of a stream', () => {
     expect(buffers.map(each => each.map(({ length }) => length))).to.deep.equal([[0], [0]])
   })
 
+  it('stays as it was written while the socket holds it back', async () => {
+    const { near, far, sockets } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    sockets.near.cork()
+    near.send(part(1, 10_000))
+    sockets.near.uncork()
+    await until(() => read.bytes === 10_001, { what: 'all has come' })
+    expect(far.status).to.equal('open')
+  })
+
   it('stays as it came for whoever else listens to the socket', async () => {
     const { near, far, sockets } = await open(true)
     const read = readAll(far)
