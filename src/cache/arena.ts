@@ -39,6 +39,8 @@ export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: numb
 
 interface Block {
   readonly memory: Memory
+  /** The same memory, for reading texts: a view for each would cost more than the text. */
+  letters: Buffer | undefined
   slotBytes: number
   /** Offsets of slots that were in use and are free. */
   free: number[]
@@ -107,8 +109,10 @@ export class Arena {
   }
 
   text (address: number, length: number): string {
-    const { buffer } = this.memoryAt(address).bytes
-    return Buffer.from(buffer, this.offsetOf(address), length).toString('latin1')
+    const block = this.#blockOf(address)
+    const offset = this.offsetOf(address)
+    block.letters ??= Buffer.from(block.memory.bytes.buffer)
+    return block.letters.toString('latin1', offset, offset + length)
   }
 
   /** Whether as many letters as `text` has, stored at `address`, are `text`. */
@@ -157,7 +161,7 @@ export class Arena {
   #openBlock (size: number): number | undefined {
     if (this.#unusedNumbers.length === 0 && this.#blocks.length >= this.#maxBlocks) return undefined
     const number = this.#unusedNumbers.pop() ?? this.#blocks.length
-    this.#blocks[number] = { memory: this.#spare.pop() ?? newMemory(), slotBytes: size, free: [], unused: 0, used: 0 }
+    this.#blocks[number] = { memory: this.#spare.pop() ?? newMemory(), letters: undefined, slotBytes: size, free: [], unused: 0, used: 0 }
     const open = this.#open.get(size)
     if (open === undefined) this.#open.set(size, [number])
     else open.push(number)
