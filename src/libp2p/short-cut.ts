@@ -36,8 +36,9 @@ interface Tcp extends Layer { socket: Pick<Socket, 'writableLength' | 'listenerC
 interface Noise extends Layer {
   stream: Layer
   handshake: { encrypt: (plain: Bytes) => Bytes }
-  decoder: { decode: (data: Uint8Array) => Iterable<Uint8Array>, isBetween?: boolean }
-  decrypt: (message: Uint8Array) => Uint8ArrayList
+  /** Noise's own brings lists, and has no `isBetween`; see noise.ts for ours. */
+  decoder: { decode: (data: Uint8Array) => Iterable<Bytes>, isBetween?: boolean }
+  decrypt: (message: Bytes) => Uint8ArrayList
   metrics?: { encryptedPackets: { increment: () => void } } | undefined
 }
 
@@ -249,7 +250,8 @@ class ShortWay {
     plain.writeUInt32BE(byteLength, 8)
     if (isJoined) join(data, plain, HEADER_BYTES)
     const sealed = this.#noise.handshake.encrypt(isJoined ? plain : new Uint8ArrayList(plain, data))
-    const bytes = Buffer.allocUnsafe(2 + sealed.byteLength)
+    // a part of Node's pool could not be released
+    const bytes = byteLength < MIN_RELEASED_BYTES ? Buffer.allocUnsafe(2 + sealed.byteLength) : Buffer.allocUnsafeSlow(2 + sealed.byteLength)
     bytes.writeUInt16BE(sealed.byteLength, 0)
     join(sealed, bytes, 2)
     // parts are the cipher's own
@@ -261,15 +263,16 @@ class ShortWay {
 
   #receive (bytes: Uint8Array): void {
     const noise = this.#noise
-    // our decoder copies the beginning of a message; another one may keep it as it is. So may whoever else listens to the socket
-    let isSpent = bytes.length >= MIN_RELEASED_BYTES && noise.decoder.isBetween !== undefined && this.#tcp.socket.listenerCount('data') === 1
+    // our decoder copies the beginning of a message. Another one may keep it as it is, and so may whoever else listens to the socket
+    const isOurs = noise.decoder.isBetween !== undefined
+    let isSpent = isOurs && bytes.length >= MIN_RELEASED_BYTES && this.#tcp.socket.listenerCount('data') === 1
     try {
       for (const message of isOneMessage(bytes, noise) ? [bytes.subarray(2)] : noise.decoder.decode(bytes)) {
         const plain = noise.decrypt(message).subarray()
         // a short message is decrypted where it lies
         if (isSpent && plain.buffer === bytes.buffer) isSpent = false
         // one that came in several reads has a buffer of its own
-        if (message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
+        if (isOurs && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
         // the one before may have ended the connection, or had it pause
         if (isReadable(noise)) this.#takeFrames(plain)
         else noise.onData(plain)

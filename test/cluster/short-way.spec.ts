@@ -1,9 +1,16 @@
 // Messages take a short way between stream and socket: over real connections, all comes as it was sent, whichever way the other end takes.
 
+import { gossipsub } from '@libp2p/gossipsub'
+import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
+import { createLibp2p } from 'libp2p'
 import { once } from 'node:events'
 import { Registry } from 'prom-client'
+import { bytes as asBytes, groupcache } from '../../src/index.js'
 import { listenShortly, sendShortly, shortenWay } from '../../src/libp2p/short-cut.js'
 import { Outbox } from '../../src/peer/outbox.js'
 import { FrameReader } from '../../src/wire/frame-reader.js'
@@ -86,11 +93,11 @@ const layer = { writeBuffer: { byteLength: 0 }, readBuffer: { byteLength: 0 }, w
 /** @param change - what is other than usual, of a stream, of TCP, or below Noise @returns which way a message took */
 function wayOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
   const took: string[] = []
-  const tcp = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
-  const noise = { ...layer, stream: change.below ?? tcp, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
+  const below = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
+  const encrypted = { ...layer, stream: change.below ?? below, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
   const stream = { ...layer, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
-  const muxer = { maConn: noise, streams: [stream], decoder: { buffer: { byteLength: 0 } }, onData: () => {}, _newStream: () => stream }
-  shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: tcp, muxer } as unknown as Connection)
+  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, onData: () => {}, _newStream: () => stream }
+  shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: below, muxer } as unknown as Connection)
   sendShortly(stream as unknown as Stream)
   ;(stream as unknown as Stream).send(part(0, 10))
   return took
@@ -172,6 +179,25 @@ describe('a message of a stream', () => {
       outbox.flush()
     }
     expect([...places]).to.deep.equal([0])
+  })
+
+  it('brings values of any length between nodes of an application that have Noise as it comes', async () => {
+    const nodes = await Promise.all([0, 1].map(() => createLibp2p({
+      addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+      transports: [tcp()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+      services: { identify: identify(), pubsub: gossipsub(), cache: groupcache({ membership: 'manual', discovery: [] }) }
+    })))
+    try {
+      for (const [i, { services }] of nodes.entries()) await services.cache.setPeers(nodes[1 - i]?.getMultiaddrs() ?? [])
+      const groups = nodes.map(({ services }) => services.cache.group('values', { codec: asBytes(), load: key => part(0, Number(key)) }))
+      const lengths = [100, 5_000, 20_000, 70_000, 1_000_000]
+      for (const length of lengths) for (const group of groups) expect(Buffer.compare(await group.get(String(length)), part(0, length))).to.equal(0)
+      expect(groups.reduce((sum, group) => sum + group.stats().peerHits, 0), 'values that came from the other node').to.equal(lengths.length)
+    } finally {
+      for (const node of nodes) await node.stop()
+    }
   })
 
   for (const farTakesIt of [true, false]) {
