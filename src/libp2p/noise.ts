@@ -131,7 +131,7 @@ export class NoiseMessages implements Decoder {
       this.#highByte = undefined
       const end = at + length
       if (end > bytes.length) {
-        // handed on only when all of it is written
+        // #fill() writes every byte before it hands the message on
         this.#partial = Buffer.allocUnsafeSlow(length)
         this.#filled = 0
       } else {

@@ -1,6 +1,7 @@
 // What need not wait takes a short way. A message passes four layers between a stream and its socket: Yamux, Noise, TCP, and Node's own. Each has lists and
 // queues, and tells the next one by an event; for a small request that takes longer than all that is done with it. While nothing waits in any of
-// these, a message can go through all of them in one step, with the same bytes on the wire and the same outcome for each layer. And it is known then when nobody reads the encrypted bytes any more.
+// these, a message can go through all of them in one step, in frames that any peer reads, and with the same outcome for each layer.
+// The short way also knows when nobody reads the encrypted bytes any more, and releases them.
 //
 // There is no option for that. So this replaces a method of our streams, and one of their connections, where all is as it is known to be. In any other
 // case, and wherever something waits, is paused, or ends, the usual way is taken.
@@ -115,7 +116,7 @@ export function sendShortly (stream: Stream): void {
   }
 }
 
-/** Whether all that the stream was given is encrypted by now, so that its bytes may be written over. False where that is not known. */
+/** Whether Noise has encrypted all that the stream was given: the caller may write over those bytes. False on a connection without a short way. */
 export function hasCopiedAll (stream: Stream): boolean {
   return ways.get(stream)?.hasCopiedAll(stream as unknown as YamuxStream) === true
 }
@@ -254,7 +255,7 @@ class ShortWay {
     const bytes = byteLength < MIN_RELEASED_BYTES ? Buffer.allocUnsafe(2 + sealed.byteLength) : Buffer.allocUnsafeSlow(2 + sealed.byteLength)
     bytes.writeUInt16BE(sealed.byteLength, 0)
     join(sealed, bytes, 2)
-    // parts are the cipher's own
+    // the cipher has made these parts, and nobody else has them
     if (!(sealed instanceof Uint8Array)) for (const part of sealed) release(part)
     return bytes
   }
@@ -271,7 +272,7 @@ class ShortWay {
         const plain = noise.decrypt(message).subarray()
         // a short message is decrypted where it lies
         if (isSpent && plain.buffer === bytes.buffer) isSpent = false
-        // one that came in several reads has a buffer of its own
+        // our decoder has made a buffer for a message that came in several reads
         if (isOurs && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
         // the one before may have ended the connection, or had it pause
         if (isReadable(noise)) this.#takeFrames(plain)

@@ -1,7 +1,7 @@
-// Gives the memory of a buffer back at once. Left to V8, spent buffers count as a heap that grows: a process that passes on 100 MB a second collects all of its heap
-// several times a second, and each new buffer lies in memory that the processor has not seen for long.
+// Gives the memory of a buffer back at once. Left to V8, spent buffers count as a heap that grows: a busy owner then collects all of its heap
+// again and again, and writes each new buffer to memory that is not in the processor's cache.
 
-/** For a shorter one it costs more than it saves. */
+/** To release a shorter buffer saves next to nothing. */
 export const MIN_RELEASED_BYTES = 4 * 1024
 
 /** Node 20 has no `transfer`. */

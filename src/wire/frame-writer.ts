@@ -181,7 +181,7 @@ export class FrameWriter {
     return parts.length === 1 ? parts[0] as Uint8Array : new Uint8ArrayList(...parts)
   }
 
-  /** Nobody reads any more what was taken: the next frames are written over it, and no new buffer is needed for them. */
+  /** Writes the next frames over what was taken, which saves a new buffer. The caller knows that nobody reads those bytes any more. */
   rewind (): void {
     if (this.byteLength === 0) this.#start = this.#end = 0
   }

@@ -93,11 +93,11 @@ const layer = { writeBuffer: { byteLength: 0 }, readBuffer: { byteLength: 0 }, w
 /** @param change - what is other than usual, of a stream, of TCP, or below Noise @returns which way a message took */
 function wayOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
   const took: string[] = []
-  const below = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
-  const encrypted = { ...layer, stream: change.below ?? below, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
+  const transport = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
+  const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
   const stream = { ...layer, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
   const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, onData: () => {}, _newStream: () => stream }
-  shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: below, muxer } as unknown as Connection)
+  shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
   sendShortly(stream as unknown as Stream)
   ;(stream as unknown as Stream).send(part(0, 10))
   return took

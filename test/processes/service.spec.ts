@@ -10,10 +10,10 @@ import type { RunningShop } from '../../bench/service/running-shop.js'
 import type { Shops } from '../../bench/service/shops.js'
 
 const SEED = SEEDS.at(-1) as number
-// Time is counted in swaps: what it takes on this machine to replace a worker of the same shop without a cache, half a second to more than one. A load that is the same on all machines
+// Time is counted in swaps: what it takes on this machine to replace a worker of the same shop without a cache. A load that is the same on all machines
 // leaves a quick one idle, and buries a slow one.
 const REQUESTS_PER_SWAP = 100
-const MOST_SWAPS = 3
+const MOST_SWAPS = 2
 
 describe('a web shop whose four workers are replaced while it has visitors', function () {
   this.timeout(240_000)
