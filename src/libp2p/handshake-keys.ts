@@ -1,7 +1,7 @@
 // The keys of a handshake. Noise writes each private key out in a long form, and has it read again for each of its three uses: OpenSSL takes half a
-// millisecond for that, ten times as long as for the use itself. Here a key is kept as it was made. Noise has an option for this; all that is used is public.
+// millisecond for that, ten times as long as for the use itself. Here a key is read once, and kept. Noise has an option for this; all that is used is public.
 
-import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from 'node:crypto'
+import { createPrivateKey, createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from 'node:crypto'
 import type { ICryptoInterface, KeyPair } from '@libp2p/noise'
 import type { KeyObject } from 'node:crypto'
 
@@ -14,10 +14,9 @@ export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
   const made = new WeakMap<Bytes, KeyObject>()
   return {
     generateX25519KeyPair (): KeyPair {
-      const { privateKey } = generateKeyPairSync('x25519')
-      const { x = '', d = '' } = privateKey.export({ format: 'jwk' })
-      const pair = { publicKey: bytesOf(x), privateKey: bytesOf(d) }
-      made.set(pair.privateKey, privateKey)
+      const key = newKey()
+      const pair = { publicKey: bytesOf(key.x), privateKey: bytesOf(key.d) }
+      made.set(pair.privateKey, createPrivateKey({ format: 'jwk', key }))
       return pair
     },
     generateX25519SharedKey (privateKey, publicKey) {
@@ -42,6 +41,16 @@ export function areKeysKept (keys: HandshakeKeys): boolean {
   } catch {
     return false
   }
+}
+
+/**
+ * Node writes the key out as it makes it. To call `export()` afterwards can stop the process for ever: 1. `export()` locks the key; 2. V8 collects
+ * the job that has made the key; 3. that job waits for the same lock, on the same thread.
+ */
+function newKey (): { x: string, d: string } {
+  // Node's types lack this format
+  const generate = generateKeyPairSync as unknown as (type: 'x25519', options: object) => { privateKey: { x: string, d: string } }
+  return generate('x25519', { publicKeyEncoding: { format: 'jwk' }, privateKeyEncoding: { format: 'jwk' } }).privateKey
 }
 
 function bytesOf (text: string): Uint8Array {

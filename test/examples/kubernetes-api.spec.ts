@@ -17,6 +17,7 @@ import type { Run } from '../support/shell.js'
 
 /** Commands that need a container engine, or a pod that runs. */
 const WITH_CONTAINERS = /^(?:npm|docker|kubectl rollout status|kubectl get --raw) /
+const PEM = { type: 'pkcs1', format: 'pem' } as const
 const MADE = ['deployment.apps/shop', 'service/shop', 'service/shop-cache', 'poddisruptionbudget.policy/shop', 'networkpolicy.networking.k8s.io/shop']
 
 function commandsOf (heading: string): string {
@@ -42,7 +43,7 @@ describe('the Kubernetes example at an empty API server', function () {
     folder = await mkdtemp(join(tmpdir(), 'groupcache-'))
     const [etcd, peer, port] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`, await freePort()]
     const token = randomUUID()
-    await writeFile(join(folder, 'key'), generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs1', format: 'pem' }))
+    await writeFile(join(folder, 'key'), generateKeyPairSync('rsa', { modulusLength: 2048, publicKeyEncoding: PEM, privateKeyEncoding: PEM }).privateKey)
     await writeFile(join(folder, 'tokens'), `${token},tester,1,system:masters\n`)
     await writeFile(join(folder, 'config'), JSON.stringify({
       apiVersion: 'v1',

@@ -1,7 +1,10 @@
 import { defaultCrypto, pureJsCrypto } from '@libp2p/noise/crypto'
 import { expect } from 'chai'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { areKeysKept, handshakeKeys } from '../../../src/libp2p/handshake-keys.js'
+import { argumentsOf } from '../../support/program.js'
 
 describe('the keys of a handshake', () => {
   const keys = handshakeKeys(defaultCrypto)
@@ -20,6 +23,12 @@ describe('the keys of a handshake', () => {
       const chainingKey = new Uint8Array(32).fill(9)
       expect(keys.getHKDF(chainingKey, material)).to.deep.equal(pureJsCrypto.getHKDF(chainingKey, material).map(key => Uint8Array.from(key)))
     }
+  })
+
+  it('are made whenever V8 collects its garbage, without a deadlock', async function () {
+    this.timeout(120_000)
+    const maker = spawn(process.execPath, ['--max-semi-space-size=1', ...argumentsOf(new URL('../../support/make-handshake-keys.ts', import.meta.url))], { stdio: 'inherit', timeout: 100_000, killSignal: 'SIGKILL' })
+    expect(await once(maker, 'exit')).to.deep.equal([0, null])
   })
 
   it('are left to Noise where a runtime lacks something', () => {
