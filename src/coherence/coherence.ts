@@ -2,7 +2,7 @@
 // part in those of others, and what it has to know before it may answer from memory.
 
 import { NotStartedError } from '@libp2p/interface'
-import { within } from '../clock.js'
+import { pause, within } from '../clock.js'
 import { LEASE, MAX_MEMBERS, TAKE_OVER_TIMEOUT } from '../constants.js'
 import { abortReason, onAbortOf } from '../flight/abort-signal.js'
 import { Announcer } from './announcer.js'
@@ -20,6 +20,9 @@ import type { Others } from '../peer/port.js'
 import type { CoordinatorInit } from './coordinator.js'
 import type { Forgetful, Ring } from './network.js'
 import type { WideRemoval } from './removal-memory.js'
+
+/** Milliseconds until members are asked again that have not said what this node missed. */
+const RETRY_PAUSE = 200
 
 export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   ring: Ring
@@ -192,12 +195,13 @@ export class Coherence {
   async mayTakeOver (): Promise<boolean> {
     const { clock } = this.#init
     const end = clock.now() + LEASE
-    do {
+    for (;;) {
       if (clock.now() >= this.standing.until) await this.standing.regain()
       await this.toldAll()
-    // another one may have come meanwhile
-    } while (this.#isRunning && !this.isToldAll && clock.now() < end)
-    return this.#isRunning && this.isToldAll
+      if (!this.#isRunning || this.isToldAll || clock.now() >= end) return this.#isRunning && this.isToldAll
+      // another member has come meanwhile, or a question has failed, perhaps without a turn of the event loop
+      await pause(clock, RETRY_PAUSE)
+    }
   }
 
   /** Whether this node has heard of a removal. */

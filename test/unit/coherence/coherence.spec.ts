@@ -13,6 +13,37 @@ import type { Announced, Replacement } from '../../../src/wire/removal.js'
 
 const FROZEN = 10_000
 
+describe('a process that wants to take values up', () => {
+  /** b refuses at once to say what was missed, until `from`. */
+  const begin = (from: number) => {
+    const clock = new FakeClock()
+    const network = new FakeNetwork('b', 'me')
+    const group = new FakeGroup()
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+    coherence.start()
+    network.onCatchUp = async () => {
+      // without pauses this clock would never go on
+      if (clock.now() < from && network.done.length < 1_000) throw new Error('it cannot be reached')
+      return []
+    }
+    return { clock, network, coherence, mayTake: coherence.mayTakeOver() }
+  }
+
+  it('lets its event loop turn between two questions to a member that cannot be asked', async () => {
+    const { clock, network, coherence, mayTake } = begin(500)
+    await clock.advance(600)
+    expect([await mayTake, network.done.length]).to.deep.equal([true, 4])
+    coherence.stop()
+  })
+
+  it('gives up after a lease', async () => {
+    const { clock, coherence, mayTake } = begin(Infinity)
+    await clock.advance(LEASE)
+    expect(await mayTake).to.equal(false)
+    coherence.stop()
+  })
+})
+
 describe('a process that wakes', () => {
   /** b cannot be asked before `from` milliseconds have passed; c can. */
   const wake = async (from: number, isGone = false) => {
