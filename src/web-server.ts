@@ -22,8 +22,8 @@ export interface StopOptions {
    * The web server of this process, of `node:http` or what Express (`app.listen()`), Fastify (`app.server`) and Hono (`serve()`) have. It ends before the cache does: it takes no
    * more connections, and answers the requests that it has, which may still need the cache.
    */
-  server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections' | 'closeAllConnections'> | undefined
-  /** Milliseconds that these requests may take. Then their connections are closed. @default 5_000 */
+  server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>> | undefined
+  /** Milliseconds that these requests may take. Then their connections are closed, and the cache stops, also where WebSockets are open. @default 5_000 */
   timeout?: number | undefined
 }
 
@@ -43,12 +43,16 @@ function isList (options: readonly NodeJS.Signals[] | StopOptions): options is r
 export async function endServer ({ server, timeout }: StopOptions & { timeout: number }): Promise<void> {
   if (server === undefined) return
   // a client that keeps its connection open would otherwise go on asking
-  server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
+  server.prependListener('request', ({ httpVersionMajor }, response) => { if (httpVersionMajor < 2) response.setHeader('connection', 'close') })
   await new Promise(resolve => { setTimeout(resolve, LAST_USE) })
   await caughtUp()
   const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
-  const late = setTimeout(() => { server.closeAllConnections() }, timeout)
-  await new Promise(resolve => { server.close(resolve) })
+  let late: NodeJS.Timeout | undefined
+  await new Promise(resolve => {
+    // a server waits for its WebSockets and its sessions of HTTP/2, and has no way to close them
+    late = setTimeout(() => { resolve(server.closeAllConnections?.()) }, timeout)
+    server.close(resolve)
+  })
   clearInterval(sweep)
   clearTimeout(late)
 }

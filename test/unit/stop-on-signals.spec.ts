@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Agent, createServer, request } from 'node:http'
+import { createSecureServer } from 'node:http2'
 import { connect } from 'node:net'
 import { constants } from 'node:os'
 import { stopOnSignals } from '../../src/stop-on-signals.js'
@@ -9,7 +10,7 @@ import { patch } from '../support/patch.js'
 import { TimerWatch } from '../support/timers.js'
 import { until } from '../support/until.js'
 import type { IncomingMessage } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 
 /** @param work - gets the calls of `process.kill` and `process.exit`, which end nobody meanwhile */
 async function withoutKilling (work: (killed: unknown[]) => Promise<void>): Promise<void> {
@@ -164,6 +165,32 @@ describe('stopping on a signal', () => {
     process.emit('SIGUSR2', 'SIGUSR2')
     expect((await failed)[0]).to.have.property('code', 'ECONNRESET')
     await until(() => killed.length === 2, { what: 'the process ends' })
+  }))
+
+  it('stops the node when the time is up, although a WebSocket is open', () => withoutKilling(async killed => {
+    const server = createServer().listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    client.write('GET / HTTP/1.1\r\nhost: shop\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
+    const [, socket] = await once(server, 'upgrade') as [unknown, Socket]
+    let isStopped = false
+    stopOnSignals({ stop: async () => { isStopped = true } }, { server, signals: ['SIGUSR2'], timeout: 10 })
+    process.emit('SIGUSR2', 'SIGUSR2')
+    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => { for (const each of [client, socket]) each.destroy() })
+    expect(isStopped).to.equal(true)
+  }))
+
+  it('ends a server of HTTP/2, which cannot close all of its connections', () => withoutKilling(async killed => {
+    const server = createSecureServer({ allowHTTP1: true }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    const [socket] = await once(server, 'connection') as [Socket]
+    let isStopped = false
+    // Node's types lack its closeIdleConnections
+    stopOnSignals({ stop: async () => { isStopped = true } }, { server: server as never, signals: ['SIGUSR2'], timeout: 10 })
+    process.emit('SIGUSR2', 'SIGUSR2')
+    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => { for (const each of [client, socket]) each.destroy() })
+    expect(isStopped).to.equal(true)
   }))
 
   it('refuses what is no web server, as the application of Express', () => {
