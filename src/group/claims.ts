@@ -9,7 +9,7 @@
 import { AbortError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { Entry } from '../cache/entry.js'
 import { MAX_ASKED } from '../constants.js'
-import { GroupNotFoundError, isLoadFailure } from '../errors.js'
+import { GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
 import { CLAIM, SETTLE } from '../wire/messages.js'
 import { oldAt } from './other-loaders.js'
@@ -67,6 +67,8 @@ export class Claims<V> {
   readonly #latest = new Map<string, ClaimId>()
   /** What callers of this node make, or wait to make: once for all of them. 'there' = somebody else has made it. */
   readonly making: Flights<Entry<V> | 'there'>
+  /** Flights of {@link making} that failed before the closure ran: that of any other caller would have been refused, too. */
+  readonly #refused = new WeakSet<object>()
   #claiming = 0
 
   constructor (init: ClaimsInit<V>) {
@@ -215,14 +217,19 @@ export class Claims<V> {
    * @param caller - leaves when it is aborted. What it has begun goes on: others may wait for it, wherever they are
    * @param isAlone - the value is for callers of this node only, and not kept
    * @returns 'there' when there is a value by now; 'again' when another caller of this node has tried in vain
-   * @throws LoadError when `make` failed
+   * @throws LoadError when `make` failed, or may not be tried now
    */
   async make (key: string, make: Make<V>, said: Said, caller: Abortable, isAlone = false): Promise<Entry<V> | 'there' | 'again'> {
     const { peers, clock } = this.#init
     // it takes all flights off their keys at once, where this process was frozen: none of them may be joined
     if (clock.now() >= peers.standing.until) void peers.regain()
     const underWay = joinable(this.making, key, peers, clock)
-    return underWay === undefined ? this.#start(key, make, said, isAlone).wait({ caller }) : underWay.wait({ caller }).catch(() => 'again')
+    if (underWay === undefined) return this.#start(key, make, said, isAlone).wait({ caller })
+    return underWay.wait({ caller }).catch((err: unknown) => {
+      // else each of a crowd would be refused in its turn, and wake all others, without a turn of the event loop
+      if (this.#refused.has(underWay)) throw err
+      return 'again'
+    })
   }
 
   /** Makes an old value anew, unless a caller of this node is at it. */
@@ -244,18 +251,21 @@ export class Claims<V> {
     const held = isAlone ? UNCLAIMED : await this.claim(key)
     if (held === undefined) return 'there'
     let made: Loaded | Entry<V> | undefined
+    let hasRun = false
     try {
       const old = held.owner === owner && owner !== peers.self && this.#tellsOfOld(held) ? await oldAt(owner, key, flight, this.#init) : undefined
       // the key, or a tag of the value, may be removed while this waits for its turn, and while the value is made
       const stillOld = (): Old<V> | undefined => old !== undefined && flight.mayKeep(old.tags) ? old : undefined
       flight.throwIfAborted()
       made = await loads.unlessFailed(key, flight, () => loader.run(key, flight, context => {
+        hasRun = true
         flight.goOn(() => {})
         return make(context)
       }, said, () => stillOld()?.previous)).catch((err: unknown) => {
         const fallback = flight.detached || !isLoadFailure(err) ? undefined : owner === peers.self ? cache.fallback(key, clock.now())?.apart() : stillOld()?.fallback
-        if (fallback === undefined) throw err
-        return fallback
+        if (fallback !== undefined) return fallback
+        if (!hasRun && flight.isUntouched && (isLoadFailure(err) || err instanceof OverloadedError)) this.#refused.add(flight)
+        throw err
       })
       return made instanceof Entry ? made : new Entry<V>(made.bytes, made.tags)
     } finally {

@@ -1,9 +1,11 @@
 // Values that callers make themselves, and old values while new ones are made.
 
 import { expect } from 'chai'
+import { Claims } from '../../src/group/claims.js'
 import { LoadError, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { RPC } from '../../src/tracing.js'
+import { patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Claim, Group } from '../../src/index.js'
@@ -99,6 +101,23 @@ describe('values that callers make', () => {
       expect([tries, new Set(failed.map(({ message }) => message)).size]).to.deep.equal([1, 1])
       await group.remove(key)
       expect(await group.getOrSet(key, () => 'made')).to.equal('made')
+    })
+
+    it('fail for all who wait together where no closure may run: a crowd would else wake itself once for each of its callers', async () => {
+      const [group] = create({ errorTtl: 60_000 })
+      const key = cluster.keyOwnedBy(1)
+      let claims = 0
+      const restore = patch(Claims<unknown>, 'claim', claim => function (this: Claims<unknown>, key) { claims++; return claim.call(this, key) })
+      const failed = await Promise.all(Array.from({ length: 100 }, () => rejection(group.getOrSet(key, () => { throw new Error('the bank is closed') })))).finally(restore)
+      for (const failure of failed) expect(failure).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
+      expect(claims).to.equal(2)
+    })
+
+    it('are made by the next caller of the same process when the closure of the first one fails', async () => {
+      const [group] = create()
+      const key = cluster.keyOwnedBy(1)
+      const got = await Promise.allSettled([group.getOrSet(key, () => { throw new Error('no luck') }), group.getOrSet(key, () => 'by the second')])
+      expect(got.map(each => each.status === 'fulfilled' ? each.value : each.status)).to.deep.equal(['rejected', 'by the second'])
     })
 
     it('are for their caller alone where the owner has one that this member cannot read, as in a deploy that changes the codec', async () => {
