@@ -33,6 +33,8 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** The most that are under way at a time: fewer, once some were refused. */
   #most = MAX_BATCH_KEYS
   #isBeginning = false
+  /** Keys of this lot. Others have their turn between two lots: what is in memory ends at once, and so may a load. */
+  #begun = 0
   /** Nobody waits for the rest. */
   #isOver = false
 
@@ -74,13 +76,12 @@ export class Batch<V> implements Listener<Entry<V>> {
   }
 
   /** Begins as many as may be under way, once half of them have ended: few at a time would be a request for each. */
-  readonly #beginSome = (): void => {
-    if (this.#isBeginning || this.#waiting.length === 0 || this.#underWay > this.#most / 2) return
+  #beginSome (): void {
+    if (this.#isBeginning || this.#begun === MAX_BATCH_KEYS || this.#waiting.length === 0 || this.#underWay > this.#most / 2) return
     this.#isBeginning = true
     /** {@link Clock.now}: of all that begin here. */
     let now: number | undefined
-    // what is in memory ends at once: others have their turn between two lots of it
-    for (let begun = 0; this.#underWay < this.#most && begun < MAX_BATCH_KEYS; begun++) {
+    for (; this.#underWay < this.#most && this.#begun < MAX_BATCH_KEYS; this.#begun++) {
       const index = this.#waiting.pop()
       if (index === undefined) break
       this.#underWay++
@@ -96,7 +97,11 @@ export class Batch<V> implements Listener<Entry<V>> {
     for (const part of this.#parts.values()) part.ask()
     this.#parts.clear()
     this.#isBeginning = false
-    if (this.#waiting.length > 0 && this.#underWay <= this.#most / 2) nextRound(this.#beginSome)
+    if (this.#begun < MAX_BATCH_KEYS) return
+    nextRound(() => {
+      this.#begun = 0
+      this.#beginSome()
+    })
   }
 
   #get (index: number, key: string, now: number): void {

@@ -8,7 +8,6 @@ import { GET, GET_MANY, REMOVE, traced } from '../tracing.js'
 import { durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, signalOption, tagOption, tagsOption } from '../validation.js'
 import { Entry } from '../cache/entry.js'
 import { nextRound, untilNextRound, within } from '../clock.js'
-import { Concurrency } from '../limits.js'
 import { HOW_OLD, KEYS } from '../wire/messages.js'
 import { Batch } from './batch.js'
 import { warnOfForgottenReturn } from './forgotten-return.js'
@@ -29,7 +28,7 @@ const AGE_PATIENCE = 1_000
 /** Values of one `setMany` that are on their way at a time. */
 const MAX_SETS = 1_000
 
-/** Milliseconds of one round of the event loop, after which a batch from memory ends in the next one: who asks for one after the other would keep this process from all else, and others would take it for dead. */
+/** Milliseconds of one round of the event loop, after which a batch goes on, or ends, in the next one: a long one, or many in a row, would keep this process from all else, and others would take it for dead. */
 const LONG_ROUND = 20
 
 /** The round of the event loop that is under way. */
@@ -318,10 +317,16 @@ export class GroupHandle<V> implements Group<V> {
       checkKey(entry[0])
       all.set(entry[0], entry[1])
     }
-    const few = new Concurrency(MAX_SETS)
-    const ends = await Promise.allSettled([...all].map(([key, value]) => few.run(() => this.set(key, value, options))))
-    const failure = ends.find(({ status }) => status === 'rejected')
-    if (failure?.status === 'rejected') throw failure.reason
+    const failures = new Map<string, unknown>()
+    const left = all.entries()
+    const setSome = async (): Promise<void> => {
+      for (const [key, value] of left) {
+        await this.set(key, value, options).catch((err: unknown) => failures.set(key, err))
+        await this.#round.giveWay()
+      }
+    }
+    await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
+    for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }
 
   /** What options say of a value that is set. */

@@ -4,8 +4,10 @@ import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
 import { systemClock } from '../../src/clock.js'
+import { MAX_BATCH_KEYS } from '../../src/constants.js'
 import { startCluster, startNode, addressOf, stopNodes } from '../support/nodes.js'
-import { bootstrap } from '../../src/index.js'
+import { rejection } from '../support/thrown.js'
+import { bootstrap, json } from '../../src/index.js'
 import type { Histogram } from 'prom-client'
 import type { Group, GroupOptions } from '../../src/index.js'
 
@@ -74,5 +76,37 @@ describe('getMany of keys that other members have in memory', () => {
     while (rounds.length < 5 && systemClock.now() < end) await asker.getMany(keys)
     clearInterval(timer)
     expect(rounds).to.have.length(5)
+  })
+})
+
+describe('a long batch at a member that is alone, where nothing waits for the network,', () => {
+  afterEach(stopNodes)
+  const keys = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
+
+  /** What `read` says in the next round of the event loop, and when `work` is done. */
+  async function soonAndAtLast (work: () => Promise<unknown>, read: () => number): Promise<[number, number]> {
+    const soon = new Promise<number>(resolve => { setImmediate(() => { resolve(read()) }) })
+    await work()
+    return [await soon, read()]
+  }
+
+  it('lets the event loop turn while its loads fail at once', async () => {
+    const down = new Error('the circuit is open')
+    const group = (await startNode()).group('failing', { load: () => { throw down } })
+    const count = MAX_BATCH_KEYS + 100
+    expect(await soonAndAtLast(() => group.getManySettled(keys(count)), () => group.stats().gets)).to.deep.equal([MAX_BATCH_KEYS, count])
+  })
+
+  it('lets the event loop turn while its values are set', async () => {
+    const group = (await startNode()).group<number>('set')
+    const [soon, atLast] = await soonAndAtLast(() => group.setMany(keys(20_000).map(key => [key, 1])), () => group.stats().items)
+    expect(soon).to.be.below(atLast)
+    expect(atLast).to.equal(20_000)
+  })
+
+  it('sets all values that it can, and fails for the first one that it cannot', async () => {
+    const group = (await startNode()).group<unknown>('set', { codec: json() })
+    expect(await rejection(group.setMany([['a', 1], ['b', 2n], ['c', 3n], ['d', 4]]))).to.include({ name: 'CodecError', key: 'b' })
+    expect(await group.getMany(['a', 'd'])).to.deep.equal([1, 4])
   })
 })
