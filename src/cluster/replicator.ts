@@ -335,8 +335,9 @@ export class Replicator {
   }
 
   readonly #onCopied: RecipientInit['onCopied'] = (id, group, values, refused) => {
-    const memory = this.#init.groups.get(group)?.memory
-    if (id !== this.#heir || memory === undefined) return
+    // a frame without values names no group, and a store makes each group that is looked up
+    const memory = id === this.#heir && values.length > 0 ? this.#init.groups.get(group)?.memory : undefined
+    if (memory === undefined) return
     for (const [i, { key }] of values.entries()) {
       // a newer value is on its way
       if (refused.includes(i) || this.#new.get(group)?.has(key) === true) continue

@@ -1,8 +1,10 @@
 // Members that keep values of groups for which they have no code.
 
 import { expect } from 'chai'
+import { Recipient } from '../../src/cluster/recipient.js'
 import { json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
+import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions, LoadContext } from '../../src/index.js'
 import type { TestCluster } from '../../src/testing/index.js'
@@ -88,6 +90,18 @@ describe('stores, and members that only ask', () => {
     cluster.clock.advance(61_000)
     expect(await second.get('k')).to.equal('1 after undefined')
     await until(async () => await second.get('k') === '2 after 1')
+  })
+
+  it('have no group that nobody has, when they keep second copies for each other', async () => {
+    await create({ copies: 2, load: key => key })[0]?.getMany(KEYS)
+    let hasChecked = false
+    const restore = patch(Recipient, 'send', send => async function (this: Recipient) {
+      const isCheck = this.hasCopies && this.waiting === 0
+      await send.call(this)
+      hasChecked ||= isCheck
+    })
+    await until(() => hasChecked, { what: 'a frame without values, which asks whether the copies are there still' }).finally(restore)
+    for (const store of cluster.nodes.slice(0, 2)) expect(store.stats().groups).to.not.have.property('')
   })
 
   it('keep what another codec writes, named or not', async () => {
