@@ -3,6 +3,8 @@
 const { reporters: { Base } } = require('mocha')
 
 const REASON = /\[left out: (.+?)\]/
+/** Seconds after the last test. */
+const ENDS_WITHIN = 60
 
 module.exports = class ShortReporter extends Base {
   constructor (runner, options) {
@@ -26,6 +28,11 @@ module.exports = class ShortReporter extends Base {
       if (failures > 0) Base.list(this.failures)
       for (const [reason, count] of leftOut) console.log(`${count} left out: ${reason}`)
       console.log(`${passes} passed, ${failures} failed, ${pending} left out, in ${Math.round(duration / 1_000)} s`)
+      setTimeout(() => {
+        console.log(`failed: the process runs ${ENDS_WITHIN} s after its last test, held by ${process.getActiveResourcesInfo().join(', ')}`)
+        // mocha would put its own exit code in place of ours
+        process.kill(process.pid, 'SIGKILL')
+      }, ENDS_WITHIN * 1_000).unref()
     })
   }
 }

@@ -17,10 +17,8 @@ describe('four processes under constant load, of which two come and go', functio
   let cluster: SoakCluster
 
   before(async () => { cluster = await SoakCluster.start({ seed: SEED, perSecond: 20, leak: 0 }) })
-  after(async () => {
-    await cluster.end()
-    await endChildren()
-  })
+  after(endChildren)
+  after(() => cluster.end())
 
   const vitals = (): Promise<Vitals[]> => Promise.all(STAYING.map(name => cluster.worker(name).call('vitals')))
 
