@@ -3,11 +3,13 @@
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { transform } from 'esbuild'
+import { build, transform } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 /** What specs and simulations import lies in these. */
 const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres', 'examples/undici']
+/** Tests start many of these programs. Packed into one file, as dist/ is, each starts in half of the time. */
+const WORKERS = ['test/support/worker', 'test/soak/worker', 'test/overload/worker']
 /** For `node`, in front of such a program. One thread collects garbage: the others have their own work. */
 export const FLAGS = ['--no-warnings', '--max-semi-space-size=32', '--single-threaded-gc']
 
@@ -35,5 +37,20 @@ export async function compile () {
     mkdirSync(dirname(output), { recursive: true })
     writeFileSync(output, code)
   }))
+  await build({
+    entryPoints: WORKERS.map(name => join(folder, `${name}.js`)),
+    outbase: folder,
+    outdir: folder,
+    allowOverwrite: true,
+    bundle: true,
+    // it has a native part
+    external: ['msgpackr'],
+    // package.json's list of files with side effects is of dist/
+    ignoreAnnotations: true,
+    platform: 'node',
+    format: 'esm',
+    // for dependencies in CommonJS
+    banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url)" }
+  })
   return folder.slice(ROOT.length)
 }

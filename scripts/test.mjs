@@ -9,6 +9,7 @@ import { FLAGS, compile } from './compile.mjs'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 /** Stands in the titles of tests that `quick` leaves out. */
 const LONG = '[long]'
+const WITHOUT_LONG = ['--fgrep', LONG, '--invert']
 /** The longest first, so that all cores are busy to the end. */
 const QUICK = ['simulation', 'smoke', 'cluster', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
@@ -16,7 +17,7 @@ const ALONE = ['processes']
 /** Installs packages, and takes as long as the rest. It comes last: its servers wait for each other only as long as a page takes as a rule. */
 const FRAMEWORKS = 'frameworks'
 /** .mocharc.json is for single specs, with tsx. Beside other work, what takes seconds may take a minute. */
-const MOCHA = ['--timeout', '120000', '--forbid-only', '--reporter', 'scripts/short-reporter.cjs']
+const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--reporter', 'scripts/short-reporter.cjs']
 const INTERRUPTED = 130
 const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
   .filter(file => file.endsWith('.spec.ts')).map(file => file.includes('/') ? file.slice(0, file.indexOf('/')) : '.'))]
@@ -27,7 +28,7 @@ const SETS = {
     // runs of each simulation, of 300
     process.env.SEEDS ??= '200'
     console.log('two minutes on two cores; the longest files come first, so most tests are counted at the end')
-    mocha(QUICK, ['--fgrep', LONG, '--invert'])
+    mocha(QUICK, WITHOUT_LONG)
     console.log(`left to npm run test:all: tests marked ${LONG}, and ${[...others, FRAMEWORKS, ...ALONE].map(name => name === '.' ? 'test/*.spec.ts' : `test/${name}`).join(', ')}`)
   },
   rest: () => {
@@ -45,7 +46,7 @@ const SETS = {
     SETS.alone()
   }
 }
-const USAGE = `node scripts/test.mjs [--jobs N] [--part K/N] [what]
+const USAGE = `node scripts/test.mjs [--jobs N] [--part K/N] [--short] [what]
   quick       every layer, in some two minutes on two cores; what npm test runs
   rest        what that leaves out and may run beside other work, without ${FRAMEWORKS}
   alone       ${ALONE.join(' and ')}, for a quiet machine
@@ -53,9 +54,10 @@ const USAGE = `node scripts/test.mjs [--jobs N] [--part K/N] [what]
   all         everything; npm run test:all
   FOLDER...   some of ${folders.join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows
-  --part K/N  of each N files, the Kth only`
+  --part K/N  of each N files, the Kth only
+  --short     of folders: without the tests marked ${LONG}`
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string', default: '3' }, part: { type: 'string', default: '1/1' }, help: { type: 'boolean', default: false } } })
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string', default: '3' }, part: { type: 'string', default: '1/1' }, short: { type: 'boolean', default: false }, help: { type: 'boolean', default: false } } })
 const [what = 'quick'] = positionals
 const isSet = Object.hasOwn(SETS, what) && positionals.length < 2
 if (values.help) {
@@ -71,7 +73,7 @@ if (!(part >= 1 && part <= parts) || (!isSet && !positionals.every(name => folde
 process.on('SIGINT', () => process.exit(INTERRUPTED))
 const compiled = process.env.COMPILED = await compile()
 if (isSet) SETS[what]()
-else mocha(positionals)
+else mocha(positionals, values.short ? WITHOUT_LONG : [])
 
 /** Runs the specs of folders. What fails does not keep the next call from running. */
 function mocha (names, options = [], jobs = Number(values.jobs)) {
@@ -80,5 +82,6 @@ function mocha (names, options = [], jobs = Number(values.jobs)) {
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
   const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...specs], { cwd: ROOT, stdio: 'inherit' })
   if (signal === 'SIGINT') process.exit(INTERRUPTED)
+  if (signal !== null) console.error(`failed: mocha was ended by ${signal}`)
   if (status !== 0) process.exitCode = 1
 }

@@ -47,6 +47,8 @@ describe('installed into an empty folder', function () {
     expect(lines).to.deep.equal(['no other process yet', 'making report 7', `{ id: '7', madeBy: ${child.pid} }`])
     const { stdout } = await start(join(folder, 'node_modules/.bin/groupcache'), ['--help'])
     expect(stdout).to.match(/serve/)
+    const door = await start(process.execPath, ['--print', "typeof require('groupcache/side-door').createSideDoor"], { cwd: folder })
+    expect(door.stdout.trim()).to.equal('function')
     expect(existsSync(join(folder, 'node_modules/groupcache/dist/index.d.ts'))).to.equal(true)
   }
 
