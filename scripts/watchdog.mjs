@@ -4,7 +4,7 @@ import { writeSync } from 'node:fs'
 import { Session } from 'node:inspector'
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads'
 
-/** Seconds. A simulation runs for a minute or two without a turn of the loop. */
+/** Seconds. TypeScript checks a program in one go, which may take a minute on a busy machine. */
 const PATIENCE = Number(process.env.PATIENCE ?? 300)
 /** Several show a loop of promises, of which one stack has one step only. */
 const STACKS = 3

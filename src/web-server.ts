@@ -23,7 +23,7 @@ export interface StopOptions {
    * more connections, and answers the requests that it has, which may still need the cache.
    */
   server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>> | undefined
-  /** Milliseconds that these requests may take. Then their connections are closed, and the cache stops, also where WebSockets are open. @default 5_000 */
+  /** Milliseconds that these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions of HTTP/2 are waited for as long, and stay open. @default 5_000 */
   timeout?: number | undefined
 }
 

@@ -195,13 +195,14 @@ export class Coherence {
   async mayTakeOver (): Promise<boolean> {
     const { clock } = this.#init
     const end = clock.now() + LEASE
-    for (;;) {
+    while (this.#isRunning) {
       if (clock.now() >= this.standing.until) await this.standing.regain()
       await this.toldAll()
-      if (!this.#isRunning || this.isToldAll || clock.now() >= end) return this.#isRunning && this.isToldAll
+      if (this.isToldAll || clock.now() >= end) break
       // another member has come meanwhile, or a question has failed, perhaps without a turn of the event loop
       await pause(clock, RETRY_PAUSE)
     }
+    return this.#isRunning && this.isToldAll
   }
 
   /** Whether this node has heard of a removal. */

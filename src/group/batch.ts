@@ -33,8 +33,8 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** The most that are under way at a time: fewer, once some were refused. */
   #most = MAX_BATCH_KEYS
   #isBeginning = false
-  /** Keys of this lot. Others have their turn between two lots: what is in memory ends at once, and so may a load. */
-  #begun = 0
+  /** Keys that may begin before others have had their turn: what is in memory ends at once, and so may a load. */
+  #mayBegin = MAX_BATCH_KEYS
   /** Nobody waits for the rest. */
   #isOver = false
 
@@ -77,11 +77,11 @@ export class Batch<V> implements Listener<Entry<V>> {
 
   /** Begins as many as may be under way, once half of them have ended: few at a time would be a request for each. */
   #beginSome (): void {
-    if (this.#isBeginning || this.#begun === MAX_BATCH_KEYS || this.#waiting.length === 0 || this.#underWay > this.#most / 2) return
+    if (this.#isBeginning || this.#mayBegin === 0 || !this.#hasRoom) return
     this.#isBeginning = true
     /** {@link Clock.now}: of all that begin here. */
     let now: number | undefined
-    for (; this.#underWay < this.#most && this.#begun < MAX_BATCH_KEYS; this.#begun++) {
+    for (; this.#underWay < this.#most && this.#mayBegin > 0; this.#mayBegin--) {
       const index = this.#waiting.pop()
       if (index === undefined) break
       this.#underWay++
@@ -97,11 +97,18 @@ export class Batch<V> implements Listener<Entry<V>> {
     for (const part of this.#parts.values()) part.ask()
     this.#parts.clear()
     this.#isBeginning = false
-    if (this.#begun < MAX_BATCH_KEYS) return
+    // keys that were refused at once have made room, and nothing may be under way that would begin the next ones
+    if (this.#mayBegin > 0 && !this.#hasRoom) return
+    this.#mayBegin = 0
     nextRound(() => {
-      this.#begun = 0
+      this.#mayBegin = MAX_BATCH_KEYS
       this.#beginSome()
     })
+  }
+
+  /** Keys wait, and at most half as many are under way as may be. */
+  get #hasRoom (): boolean {
+    return this.#waiting.length > 0 && this.#underWay <= this.#most / 2
   }
 
   #get (index: number, key: string, now: number): void {

@@ -8,6 +8,7 @@
 
 import { AbortError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { Entry } from '../cache/entry.js'
+import { untilNextRound } from '../clock.js'
 import { MAX_ASKED } from '../constants.js'
 import { GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
@@ -67,7 +68,7 @@ export class Claims<V> {
   readonly #latest = new Map<string, ClaimId>()
   /** What callers of this node make, or wait to make: once for all of them. 'there' = somebody else has made it. */
   readonly making: Flights<Entry<V> | 'there'>
-  /** Flights of {@link making} that failed before the closure ran: that of any other caller would have been refused, too. */
+  /** Flights of {@link making} whose closure was not tried, for a failure a moment ago or a full queue: that of any other caller would not have been either. */
   readonly #refused = new WeakSet<object>()
   #claiming = 0
 
@@ -225,10 +226,12 @@ export class Claims<V> {
     if (clock.now() >= peers.standing.until) void peers.regain()
     const underWay = joinable(this.making, key, peers, clock)
     if (underWay === undefined) return this.#start(key, make, said, isAlone).wait({ caller })
-    return underWay.wait({ caller }).catch((err: unknown) => {
-      // else each of a crowd would be refused in its turn, and wake all others, without a turn of the event loop
+    return underWay.wait({ caller }).catch(async (err: unknown) => {
+      // else each of a crowd would be refused in its turn, and wake all others
       if (this.#refused.has(underWay)) throw err
-      return 'again'
+      // closures may fail at once, one after the other
+      await untilNextRound(clock)
+      return 'again' as const
     })
   }
 
@@ -251,20 +254,23 @@ export class Claims<V> {
     const held = isAlone ? UNCLAIMED : await this.claim(key)
     if (held === undefined) return 'there'
     let made: Loaded | Entry<V> | undefined
-    let hasRun = false
+    let isTried = false
     try {
       const old = held.owner === owner && owner !== peers.self && this.#tellsOfOld(held) ? await oldAt(owner, key, flight, this.#init) : undefined
       // the key, or a tag of the value, may be removed while this waits for its turn, and while the value is made
       const stillOld = (): Old<V> | undefined => old !== undefined && flight.mayKeep(old.tags) ? old : undefined
       flight.throwIfAborted()
-      made = await loads.unlessFailed(key, flight, () => loader.run(key, flight, context => {
-        hasRun = true
-        flight.goOn(() => {})
-        return make(context)
-      }, said, () => stillOld()?.previous)).catch((err: unknown) => {
+      const run = (): Promise<Loaded> => {
+        isTried = true
+        return loader.run(key, flight, context => {
+          flight.goOn(() => {})
+          return make(context)
+        }, said, () => stillOld()?.previous)
+      }
+      made = await loads.unlessFailed(key, flight, run).catch((err: unknown) => {
         const fallback = flight.detached || !isLoadFailure(err) ? undefined : owner === peers.self ? cache.fallback(key, clock.now())?.apart() : stillOld()?.fallback
         if (fallback !== undefined) return fallback
-        if (!hasRun && flight.isUntouched && (isLoadFailure(err) || err instanceof OverloadedError)) this.#refused.add(flight)
+        if (flight.isUntouched && (!isTried || err instanceof OverloadedError)) this.#refused.add(flight)
         throw err
       })
       return made instanceof Entry ? made : new Entry<V>(made.bytes, made.tags)

@@ -5,6 +5,7 @@ import { Claims } from '../../src/group/claims.js'
 import { LoadError, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { RPC } from '../../src/tracing.js'
+import { settled } from '../support/fake-clock.js'
 import { patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
@@ -118,6 +119,35 @@ describe('values that callers make', () => {
       const key = cluster.keyOwnedBy(1)
       const got = await Promise.allSettled([group.getOrSet(key, () => { throw new Error('no luck') }), group.getOrSet(key, () => 'by the second')])
       expect(got.map(each => each.status === 'fulfilled' ? each.value : each.status)).to.deep.equal(['rejected', 'by the second'])
+    })
+
+    it('let the event loop turn between two closures that fail at once', async () => {
+      const [group] = create()
+      const key = cluster.keyOwnedBy(0)
+      let tries = 0
+      const soon = Promise.withResolvers<number>()
+      const fail = (): string => {
+        if (++tries === 1) setImmediate(() => { soon.resolve(tries) })
+        throw Object.assign(new Error('not found'), { status: 404 })
+      }
+      await Promise.all(Array.from({ length: 10 }, () => rejection(group.getOrSet(key, fail))))
+      expect([await soon.promise, tries]).to.deep.equal([1, 10])
+    })
+
+    it('are made by the next caller when a closure fails that had waited for its turn since before a removal', async () => {
+      const [group] = create({ maxConcurrentLoads: 1 })
+      const key = cluster.keyOwnedBy(0)
+      const [begun, held] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
+      const other = group.getOrSet(`not ${key}`, () => { begun.resolve(); return held.promise })
+      await begun.promise
+      const before = rejection(group.getOrSet(key, () => { throw new Error('no luck') }))
+      await settled()
+      await group.remove(key)
+      const after = Promise.allSettled([1, 2].map(() => group.getOrSet(key, () => 'made')))
+      await settled()
+      held.resolve('')
+      await Promise.all([other, before])
+      expect((await after)[1]).to.deep.equal({ status: 'fulfilled', value: 'made' })
     })
 
     it('are for their caller alone where the owner has one that this member cannot read, as in a deploy that changes the codec', async () => {

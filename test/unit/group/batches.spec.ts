@@ -1,8 +1,10 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
-import { show } from '../../../src/errors.js'
+import { OverloadedError, show } from '../../../src/errors.js'
+import { CacheGroup } from '../../../src/group/cache-group.js'
 import { GroupNetwork, gate } from '../../support/group-network.js'
 import { settled } from '../../support/fake-clock.js'
+import { patch } from '../../support/patch.js'
 import { rejection } from '../../support/thrown.js'
 import { warningsOf } from '../../support/warnings.js'
 import type { GroupHandle } from '../../../src/group/group-handle.js'
@@ -13,6 +15,16 @@ function two (load: (key: string) => string | Promise<string> = key => `v${key}`
 }
 
 const isBad = (key: string): string => { if (key.startsWith('bad')) throw new Error(`no ${key}`); else return `v${key}` }
+
+describe('a batch whose owner is overloaded', () => {
+  it('ends, although each key that is tried again is refused at once', async () => {
+    const { net, group } = two()
+    net.asksForMany = true
+    const restore = patch(CacheGroup<unknown>, 'flightFor', () => () => { throw new OverloadedError('too much waits for one peer') })
+    const outcomes = await group.getManySettled(['1', '2', '3', '4']).finally(restore)
+    expect(outcomes.map(({ status }) => status)).to.deep.equal(Array(4).fill('rejected'))
+  })
+})
 
 describe('getMany', () => {
   it('gives the values in the order of their keys', async () => {
