@@ -17,7 +17,7 @@ const ALONE = ['processes']
 /** Installs packages, and takes as long as the rest. It comes last: its servers wait for each other only as long as a page takes as a rule. */
 const FRAMEWORKS = 'frameworks'
 /** .mocharc.json is for single specs, with tsx. Beside other work, what takes seconds may take a minute. */
-const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--reporter', 'scripts/short-reporter.cjs']
+const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require', './scripts/no-unhandled.cjs', '--reporter', 'scripts/short-reporter.cjs']
 const INTERRUPTED = 130
 const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
   .filter(file => file.endsWith('.spec.ts')).map(file => file.includes('/') ? file.slice(0, file.indexOf('/')) : '.'))]
