@@ -3,7 +3,6 @@
 
 import { durationOption, functionOption, optionsObject } from '../validation.js'
 import { LIST_TIMEOUT, MAX_LISTED_ADDRESSES } from '../constants.js'
-import { firstOf } from '../flight/abort-signal.js'
 import { systemClock } from '../clock.js'
 import { messageOf, show } from '../errors.js'
 import { parseAddress } from '../peer/addresses.js'
@@ -109,21 +108,25 @@ export class Polling implements DiscoverySource {
   }
 
   async #ask (signal: AbortSignal): Promise<unknown> {
-    const silence = new AbortController()
+    // not a signal of AbortSignal.any(): Node holds such a one, with all its listeners, until it aborts
+    const turn = new AbortController()
     const late = Promise.withResolvers<never>()
     const timer = this.#clock.setTimeout(() => {
       const reason = new Error(`no answer within ${LIST_TIMEOUT} ms`)
       late.reject(reason)
-      silence.abort(reason)
+      turn.abort(reason)
     }, LIST_TIMEOUT)
     // a node that stops does not wait for a registry
-    const onStop = (): void => { this.#clock.clearTimeout(timer) }
+    const onStop = (): void => {
+      this.#clock.clearTimeout(timer)
+      turn.abort(signal.reason)
+    }
     signal.addEventListener('abort', onStop)
     try {
-      const asking = (async () => this.#init.ask({ signal: firstOf(signal, silence.signal) }))()
+      const asking = (async () => this.#init.ask({ signal: turn.signal }))()
       return await Promise.race([asking, late.promise])
     } finally {
-      onStop()
+      this.#clock.clearTimeout(timer)
       signal.removeEventListener('abort', onStop)
     }
   }
