@@ -110,8 +110,8 @@ export class OperatorLog {
     const { log } = this.#init
     if (log === false) return
     if (log === undefined) this.#emitByNode(level, code, line)
-    // where the log throws, that is not the cluster's affair
-    else process.nextTick(() => { log[level](`groupcache: ${line}`) })
+    // all members tell of the same event, so a log that throws or rejects would end all their processes at once
+    else Promise.resolve(`groupcache: ${line}`).then((text): unknown => log[level](text)).catch(() => { this.#emitByNode(level, code, line) })
   }
 
   #emitByNode (level: 'info' | 'warn', code: string, line: string): void {

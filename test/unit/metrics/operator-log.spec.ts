@@ -61,4 +61,14 @@ describe('what an operator is told', () => {
     await new Promise(resolve => { setImmediate(resolve) })
     expect(said).to.deep.equal(['warn groupcache: cluster "shop": member "m2" died: 2 members now answer for its keys', 'info groupcache: cluster "shop": member "m3" has left: 1 member remains'])
   })
+
+  it('goes to the warnings of Node where the log of the application fails', async () => {
+    const said: string[] = []
+    const log = { info: () => { throw new Error('the log is closed') }, warn: (() => Promise.reject(new Error('the log is closed'))) as () => void }
+    const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock(), emitWarning: (_text, { code }) => { said.push(code) } })
+    operator.member('fail', { name: 'm2' }, undefined, 2)
+    operator.member('leave', { name: 'm3' }, undefined, 1)
+    await new Promise(resolve => { setImmediate(resolve) })
+    expect(said).to.have.members(['GROUPCACHE_MEMBER_DIED', 'GROUPCACHE_MEMBER_LEFT'])
+  })
 })
