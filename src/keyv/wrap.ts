@@ -1,9 +1,9 @@
 // What Keyv has not, and cache-manager cannot do: a value is made once for the cluster, however long that takes, and whoever waits for it hears when it fails.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { show } from '../errors.js'
+import { messageOf, show, warningOf } from '../errors.js'
 import { isStore } from './store.js'
-import type { Begun } from './store.js'
+import type { Begun, KeyvGroupcache } from './store.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
 export interface Wrapped {
@@ -22,8 +22,11 @@ export interface WrapOptions {
 
 interface Found { readonly value: unknown, readonly expires?: number | null | undefined }
 
+/** Callers that come after `until`, of `performance.now()`, do not wait for it: it may hang. */
+interface Making { readonly value: Promise<unknown>, readonly until: number }
+
 /** What callers of this process are making, or wait for. */
-const making = new WeakMap<object, Map<string, Promise<unknown>>>()
+const making = new WeakMap<object, Map<string, Making>>()
 
 /**
  * The value of a key; where there is none, what `make` returns: it runs in one process of the cluster, and the others wait for it. When it fails, the next
@@ -35,7 +38,7 @@ const making = new WeakMap<object, Map<string, Promise<unknown>>>()
 export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promise<T>, { ttl, refreshThreshold = 0 }: WrapOptions = {}): Promise<T> {
   const { store } = keyv
   if (!isStore(store)) throw new InvalidParametersError(`keyv: expected one whose store is a KeyvGroupcache, got ${show(store)}`)
-  const { group } = store
+  const { group, patience } = store
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 
   /** A cache that cannot be read is an empty one: Keyv tells its listeners why. */
@@ -69,15 +72,30 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
   }
 
   async function makeOnce (old?: Found): Promise<T> {
-    const here = making.get(group) ?? new Map<string, Promise<unknown>>()
+    const here = making.get(group) ?? new Map<string, Making>()
     making.set(group, here)
-    const underWay = here.get(name) ?? makeInTurn(old).finally(() => { here.delete(name) })
-    here.set(name, underWay)
-    return await underWay as T
+    const underWay = here.get(name)
+    if (underWay !== undefined && performance.now() < underWay.until) return await underWay.value as T
+    const value = makeInTurn(old).finally(() => { if (here.get(name)?.value === value) here.delete(name) })
+    here.set(name, { value, until: performance.now() + patience })
+    return await value
   }
 
   const found = await look()
   if (found === undefined) return await makeOnce()
-  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) makeOnce(found).catch((err: unknown) => { store.emit('error', err) })
+  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) makeOnce(found).catch((err: unknown) => { tell(store, err) })
   return found.value as T
+}
+
+/** Stores that have warned of a failure that nobody listened for. */
+const warned = new WeakSet<object>()
+
+/** Tells the listeners of the Keyv. Without any, Keyv 6 throws, and nobody waits here who could catch that. */
+function tell (store: KeyvGroupcache, err: unknown): void {
+  try {
+    store.emit('error', err)
+  } catch {
+    if (!warned.has(store)) process.emitWarning(`wrap() could not make a value anew, and keyv.on('error') hears of each such failure: ${messageOf(err)}`, warningOf('GROUPCACHE_LOADER_FAILS'))
+    warned.add(store)
+  }
 }

@@ -228,6 +228,26 @@ describe('groupcache/keyv', () => {
         expect(await a.get('k')).to.equal('new')
       })
 
+      it('keeps the process alive when a function fails in the background, and nobody listens for errors', async () => {
+        const [a] = pair('unheard')
+        await a.set('k', 'old', 60_000)
+        let tries = 0
+        const fail = (): string => { tries++; throw new Error('the database is down') }
+        // the next try begins when the first one has been told of
+        await until(async () => await wrap(a, 'k', fail, { refreshThreshold: 70_000 }) === 'old' && tries > 1)
+      })
+
+      it('runs the function of a later caller when one has hung for longer than loadTimeout', async () => {
+        const keyv = new Version({ store: new KeyvGroupcache(cluster.nodes[0] as TestCluster['nodes'][number], { group: `hanging ${version}`, loadTimeout: 50 }) })
+        void wrap(keyv, 'k', () => new Promise(() => {}))
+        let made: unknown
+        await until(() => {
+          void wrap(keyv, 'k', () => 'made').then(value => { made = value })
+          return made !== undefined
+        })
+        expect(made).to.equal('made')
+      })
+
       it('has the next one run its own when a function fails', async () => {
         const [a, b] = pair('failing')
         const failing = rejection(wrap(a, 'k', async () => {
