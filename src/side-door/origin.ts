@@ -8,7 +8,7 @@ import { Readable } from 'node:stream'
 import { BODILESS } from './envelope.js'
 import { show } from '../errors.js'
 import type { Fields } from './headers.js'
-import type { IncomingMessage } from 'node:http'
+import type { ClientRequest, IncomingMessage } from 'node:http'
 
 const PLACE = /\{(\+?key|group)\}/g
 /** `%2B` of a key, once that is encoded. */
@@ -135,7 +135,11 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
   const request = (isSecure ? httpsRequest : httpRequest)(url, { method, headers, signal, agent: mayReuse && (isSecure ? https : http), maxHeaderSize: MAX_HEADER_BYTES })
   let response: IncomingMessage | undefined
   // a client that reads slowly is no silence of the origin
-  request.setTimeout(timeout, () => { if (response === undefined || response.readableLength < response.readableHighWaterMark) request.destroy(new TimeoutError(`the origin was silent for ${timeout} ms`)) })
+  endAtSilence(request, timeout, () => response !== undefined && (response.complete || response.readableLength >= response.readableHighWaterMark))
+  request.once('upgrade', (_response, socket) => {
+    socket.destroy()
+    request.emit('error', new Error('expected an answer of HTTP, and the origin went over to another protocol'))
+  })
   // an error before the response rejects below; an error while the body comes reaches its reader; a later error matters to nobody
   request.on('error', () => {})
   request.on('information', ({ statusCode, headers }) => { onInterim?.(statusCode, headers as Fields) })
@@ -150,6 +154,21 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
   // to destroy what has no body would end the connection, which is kept for the next request once it is read to its end
   if (isEmpty) response.resume()
   return { status, httpVersion: response.httpVersion, headers: headersOf(response.rawHeaders), body: isEmpty ? Readable.from([]) : response }
+}
+
+/** Node's `request.setTimeout()` begins when the connection is made, and fires once. @param isHeldUp - the origin cannot send, for nobody reads */
+function endAtSilence (request: ClientRequest, timeout: number, isHeldUp: () => boolean): void {
+  request.once('socket', socket => {
+    let wasHeldUp = false
+    const onSilence = (): void => {
+      // the reader may have gone on a moment ago
+      if (wasHeldUp || isHeldUp()) socket.setTimeout(timeout)
+      else request.destroy(new TimeoutError(`the origin was silent for ${timeout} ms`))
+      wasHeldUp = isHeldUp()
+    }
+    socket.setTimeout(timeout).on('timeout', onSilence)
+    request.once('close', () => { socket.off('timeout', onSilence) })
+  })
 }
 
 function headersOf (raw: readonly string[]): Headers {

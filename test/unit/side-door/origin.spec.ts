@@ -1,10 +1,14 @@
-// Connections to an HTTP origin that are kept, and closed by it without a word.
+// Connections to an HTTP origin that closes them without a word, or falls silent.
 
 import { expect } from 'chai'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { Socket, createServer } from 'node:net'
 import { askOrigin } from '../../../src/side-door/origin.js'
-import type { AddressInfo, Socket } from 'node:net'
+import { patch } from '../../support/patch.js'
+import { rejection } from '../../support/thrown.js'
+import { until } from '../../support/until.js'
+import type { IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
 
 describe('a connection to an origin', () => {
   it('that it closed just as it was used again costs no answer, though it has closed all others, too', async () => {
@@ -34,5 +38,51 @@ describe('a connection to an origin', () => {
       for (const socket of sockets) socket.destroy()
       server.close()
     }
+  })
+})
+
+describe('a request to an origin fails', () => {
+  const request = { method: 'GET', headers: {}, timeout: 50, signal: new AbortController().signal }
+  let end = (): void => {}
+  afterEach(() => { end() })
+
+  /** @returns the address of an origin that answers with these bytes, and is silent then */
+  async function originSaying (...parts: Array<string | Buffer>): Promise<string> {
+    const sockets: Socket[] = []
+    const server = createServer(socket => {
+      sockets.push(socket.on('error', () => {}).once('data', () => { for (const part of parts) socket.write(part) }))
+    }).listen(0, '127.0.0.1')
+    end = () => {
+      for (const socket of sockets) socket.destroy()
+      server.close()
+    }
+    await once(server, 'listening')
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+  }
+
+  it('when the connection does not come about in time', async () => {
+    const url = await originSaying()
+    // as where the first packet is lost
+    const restore = patch(Socket, 'connect', () => function (this: Socket) { return Object.assign(this, { connecting: true }) })
+    const asking = askOrigin(url, request)
+    restore()
+    expect((await rejection(asking)).name).to.equal('TimeoutError')
+  })
+
+  it('when the origin is silent after the reader has paused for longer than the timeout', async () => {
+    const sent = Buffer.alloc(4 * 1024 * 1024)
+    const url = await originSaying(`HTTP/1.1 200 OK\r\ncontent-length: ${sent.length + 1}\r\n\r\n`, sent)
+    const body = (await askOrigin(url, { ...request, timeout: 500 })).body as IncomingMessage
+    let hasPaused = false
+    body.socket.once('timeout', () => { hasPaused = true })
+    await until(() => hasPaused)
+    let bytes = 0
+    await rejection((async () => { for await (const part of body) bytes += (part as Buffer).length })())
+    expect(bytes).to.equal(sent.length)
+  })
+
+  it('when the origin goes over to another protocol', async () => {
+    const url = await originSaying('HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
+    expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message).to.equal('expected an answer of HTTP, and the origin went over to another protocol')
   })
 })
