@@ -14,8 +14,12 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     ending.abort(new Error(`told to end by ${signal}`))
   })
 }
+/** Commands whose work is not their output: a member goes on, and `check` has its exit code to give. */
+const goesOn = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
 // a program that reads only a part of the output, such as head, closes the pipe: no failure
-process.stdout.on('error', () => { process.exit(0) })
+process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => { if (!goesOn) process.exit(code === 'EPIPE' ? 0 : 1) })
+// there is nowhere left to tell of that
+process.stderr.on('error', () => {})
 /** The terminal hands over each key at once then, and so also Ctrl-C. */
 function onKey (listener: (key: string) => void): () => void {
   const { stdin } = process

@@ -140,6 +140,20 @@ describe('the command line', function () {
     for (const { url } of members) await until(async () => ((await (await fetch(`${url}/v1/status`)).json()) as { members: number }).members === saved.length)
   })
 
+  it('serves on when nobody reads its output any more', async () => {
+    const first = await serve('m0', [])
+    first.closeOutput()
+    const members = async (): Promise<number> => ((await (await fetch(`${first.url}/v1/status`)).json()) as { members: number }).members
+    // it tells of each that leaves, and Node forgives the first write that fails
+    for (const name of ['m1', 'm2', 'm3']) {
+      const other = await serve(name, [first.address])
+      await until(async () => await members() === 2)
+      await other.kill('SIGTERM')
+      await until(async () => await members() === 1)
+    }
+    expect(await first.kill('SIGTERM')).to.equal(0)
+  })
+
   it('helps', async () => {
     // the process itself: what it prints, and how it ends
     const whole = await cli(['--help'])

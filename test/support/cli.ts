@@ -40,6 +40,8 @@ export interface Served {
   address: string
   name: string
   signal (signal: NodeJS.Signals): void
+  /** Nobody reads what it prints any more. */
+  closeOutput (): void
   kill (signal?: NodeJS.Signals): Promise<number | null>
 }
 
@@ -63,6 +65,7 @@ export async function serve (name: string, seeds: readonly string[], args: reado
       url,
       name,
       signal (signal) { child.kill(signal) },
+      closeOutput () { for (const pipe of [child.stdout, child.stderr]) pipe.destroy() },
       async kill (signal = 'SIGKILL') {
         running.delete(child)
         child.kill(signal)
