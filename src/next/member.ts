@@ -73,7 +73,8 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
 
 /** Next.js ends the process some milliseconds after a signal, so its listeners hear of it when the member has stopped, or at once when somebody insists. */
 function stopBeforeOthers (cache: StandaloneGroupcache): void {
-  const held = SIGNALS.flatMap(signal => process.listeners(signal).map(listener => ({ signal, listener })))
+  // raw, so that who listens once still does
+  const held = SIGNALS.flatMap(signal => process.rawListeners(signal).map(listener => ({ signal, listener: listener as NodeJS.SignalsListener })))
   let toldAt: number | undefined
   const passOn = (signal: NodeJS.Signals): void => {
     if (!process.listeners(signal).includes(onSignal)) return

@@ -11,4 +11,9 @@ describe('startMember() of groupcache/next', () => {
     expect(stdout, stderr).to.equal('true NotStartedError')
     expect(status).to.equal(143)
   })
+
+  it('calls a listener once that listens once', () => {
+    const script = argumentsOf(new URL('../support/next-script.ts', import.meta.url))
+    expect(spawnSync(process.execPath, [...script, 'once'], { timeout: 25_000, killSignal: 'SIGKILL' }).signal).to.equal('SIGTERM')
+  })
 })

@@ -2,16 +2,21 @@
 
 import { startMember } from '../../src/next/index.js'
 
-process.on('SIGTERM', () => {
+// with 'once', a listener that cleans up and sends the signal again
+if (process.argv[2] === 'once') process.once('SIGTERM', () => { process.kill(process.pid, 'SIGTERM') })
+else process.on('SIGTERM', end)
+
+function end (): void {
   group?.get('k').then(() => 'still a member', (err: unknown) => (err as Error).name).then(state => {
     process.stdout.write(state)
     process.exit(143)
   }, () => {})
-})
+}
 
 const cache = await startMember({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
 const group = cache?.group('g')
 process.stdout.write(`${String(await startMember() === cache)} `)
+setInterval(() => {}, 1_000)
 // a supervisor and npm each send it
 process.kill(process.pid, 'SIGTERM')
 process.kill(process.pid, 'SIGTERM')
