@@ -13,6 +13,7 @@ import { Batch } from './batch.js'
 import { warnOfForgottenReturn } from './forgotten-return.js'
 import { checkKey } from './cache-group.js'
 import { jittered } from './local-loader.js'
+import { loadAt } from './other-loaders.js'
 import type { Clock } from '../clock.js'
 import type { Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, SetOptions, SignalOptions, Member } from '../interface/group.js'
 import type { Age, KeysPage } from '../wire/messages.js'
@@ -21,6 +22,7 @@ import type { Flight } from '../flight/flights.js'
 import type { GetTrace } from '../tracing.js'
 import type { Removal } from '../wire/removal.js'
 import type { CacheGroup } from './cache-group.js'
+import type { LoadedAt } from './other-loaders.js'
 import type { Peers } from './peers.js'
 
 /** Milliseconds in which an owner is to say how old a value is. */
@@ -265,6 +267,20 @@ export class GroupHandle<V> implements Group<V> {
   #patiently<T> (work: Promise<T>, { signal, timeout }: GetOptions = {}): Promise<T> {
     const inTime = timeout === undefined ? work : within(this.#init.clock, timeout, work, () => { throw new TimeoutError(`no value within ${timeout} ms`) })
     return untilAborted(signal, inTime)
+  }
+
+  /** No part of the API: for adapters that have to speak to each member. See {@link loadAt}. */
+  async loadAt (member: Member, key: string, timeout: number): Promise<LoadedAt<V>> {
+    checkKey(key)
+    const { group, peers } = this.#init
+    group.checkOpen()
+    const caller = new Cancellation()
+    try {
+      return await this.#patiently(loadAt(member.peerId.toString(), key, caller, { name: this.name, peers, decode: entry => group.decode(key, entry) }), { timeout })
+    } catch (err) {
+      caller.abort(err as Error)
+      throw err
+    }
   }
 
   peek (key: string): V | undefined {

@@ -93,6 +93,25 @@ export class OtherLoaders<V> {
   }
 }
 
+/** What came of asking one member. 'too old' = its protocol has no such request. */
+export type LoadedAt<V> = { readonly value: V } | 'no loader' | 'too old'
+
+/** Has one member run its loader, whoever owns the key. Nobody keeps the value. @throws what the loader failed with, or why the member could not be asked */
+export async function loadAt<V> (id: string, key: string, caller: Abortable, { name, peers, decode }: { name: string, peers: Peers, decode: (entry: Entry<V>) => V }): Promise<LoadedAt<V>> {
+  const peer = peers.network.peer(id)
+  if (peer.understands(LOADING) === undefined) await peer.touch()
+  const understands = peer.understands(LOADING)
+  if (understands === undefined) throw new PeerUnreachableError(id, 'there is no stream to it')
+  if (!understands) return 'too old'
+  try {
+    const found = await peer.fetch(name, key, 'load', { caller })
+    return found === undefined ? 'no loader' : { value: decode(new Entry<V>(new Uint8Array(found.bytes), found.tags)) }
+  } catch (err) {
+    if (err instanceof GroupNotFoundError) return 'no loader'
+    throw err
+  }
+}
+
 // What the owner of a key has of old, for a member that renews the value.
 
 export interface Old<V> { readonly previous: LoadContext<V>['previous'], readonly fallback: Entry<V> | undefined, readonly tags: readonly string[] }

@@ -10,6 +10,7 @@ import { serialize } from 'node:v8'
 import { systemClock, within } from '../clock.js'
 import { messageOf, warningOf } from '../errors.js'
 import type { Timer } from '../clock.js'
+import type { GroupHandle } from '../group/group-handle.js'
 import type { Claim, Group, Member } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
@@ -275,7 +276,7 @@ const NEVER: Times = { expired: 0, stale: 0, until: Infinity }
 
 export class Revalidations {
   readonly #cache: Groupcache
-  readonly #group: Group<Answer>
+  readonly #group: GroupHandle<Answer>
   /** In the order in which they were noted. */
   readonly #tags = new Map<string, Noted>()
   /** Tags that were revalidated before are known no more, so that all that is older counts as expired. */
@@ -291,7 +292,7 @@ export class Revalidations {
 
   constructor (cache: Groupcache) {
     this.#cache = cache
-    // a loader runs at the owner of a key: with a key that a member owns, that member is spoken to
+    // a key is a question, and a member answers it by its loader
     this.#group = cache.group<Answer>('next revalidations', {
       hot: false,
       loadLocallyOnLoadError: false,
@@ -299,10 +300,11 @@ export class Revalidations {
         setTtl(0)
         return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as Question)
       }
-    })
-    cache.addEventListener('ring:change', () => {
-      this.learn().catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) })
-    })
+    }) as GroupHandle<Answer>
+    const learn = (): void => { this.learn().catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) }) }
+    cache.addEventListener('ring:change', learn)
+    // such a member changes no ring
+    cache.addEventListener('member:join', ({ detail }) => { if (detail.weight === 0) learn() })
   }
 
   /** Takes over what the others know. */
@@ -419,12 +421,10 @@ export class Revalidations {
     const deadline = performance.now() + PATIENCE
     let failure: unknown
     while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
-      const key = this.#keyOf(member, question)
-      if (key === undefined) return undefined
       try {
-        const answer = await this.#group.get(key, { timeout: ANSWER })
-        // while the ring changes, another member may answer
-        if (answer.by === id) return answer
+        const answer = await this.#askOnce(member, question)
+        // while the ring changes, another member may answer for an old one
+        if (answer === undefined || answer.by === id) return answer
       } catch (err) {
         if ((err as Error).name === 'NotStartedError') return undefined
         failure = err
@@ -438,12 +438,15 @@ export class Revalidations {
     return undefined
   }
 
-  #keyOf (member: Member, question: Question): string | undefined {
+  async #askOnce (member: Member, question: Question): Promise<Answer | undefined> {
     const text = JSON.stringify(question)
     const nonce = randomUUID()
+    const loaded = await this.#group.loadAt(member, `${nonce} ${text}`, ANSWER)
+    if (loaded !== 'too old') return loaded === 'no loader' ? undefined : loaded.value
+    // a member of an earlier release runs its loader only for a key that it owns
     for (let i = 0; i < TRIES * this.#cache.members.length; i++) {
       const key = `${nonce} ${i} ${text}`
-      if (this.#group.owner(key).peerId.equals(member.peerId)) return key
+      if (this.#group.owner(key).peerId.equals(member.peerId)) return await this.#group.get(key, { timeout: ANSWER })
     }
     return undefined
   }

@@ -10,6 +10,7 @@ import { BuildSite, Site } from '../../src/next/entries.js'
 import { useCacheHandlerOf } from '../../src/next/use-cache-handler.js'
 import { createTestCluster, type TestCluster } from '../../src/testing/index.js'
 import { until } from '../support/until.js'
+import { warningsOf } from '../support/warnings.js'
 import type { CacheHandler, CacheControl, Found, UseCacheEntry } from '../../src/next/cache-handler.js'
 import type { UseCacheHandler } from '../../src/next/use-cache-handler.js'
 
@@ -290,6 +291,17 @@ describe('groupcache/next', () => {
     expect(lent?.revalidate).to.equal(900)
     await b.request().set('/of-parts', page(`of ${await textOf(lent)}`, 'part'), { cacheControl: FOR_EVER })
     expect(isOld(await b.request().get('/of-parts', PAGE))).to.equal(true)
+  })
+
+  it('tells instances of weight 0 of a revalidation, and does not wait for their store', async () => {
+    const own = await createTestCluster(3, { member: index => index === 0 ? { store: true } : { weight: 0 } })
+    try {
+      const [first, second] = own.nodes.slice(1).map(node => new Site(node).revalidations) as [Site['revalidations'], Site['revalidations']]
+      const warnings = await warningsOf('GROUPCACHE_NEXT', () => first.revalidate(['gone']))
+      expect([second.isExpired(['gone'], Date.now() - 60_000), warnings]).to.deep.equal([true, []])
+    } finally {
+      await own.stop()
+    }
   })
 
   it('knows what was revalidated when the process that did it is killed, and in one that joins', async () => {

@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, bytes } from '../../src/index.js'
+import { Revalidations } from '../../src/next/entries.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
 import { until } from '../support/until.js'
@@ -100,5 +101,18 @@ describe('beside a member of the released version', function () {
       }
       expect(groups[name].stats().loads, name).to.equal(name === 'kept' ? 0 : keys.length)
     }
+  })
+
+  it('an instance of Next.js tells it of a revalidation, by a key that it owns', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new' })
+    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
+    const by = released.peerId.toString()
+    const asked: string[] = []
+    released.group('next revalidations', { load: async key => { asked.push(key); return { by, now: Date.now(), told: [], forgotten: 0 } } })
+    const revalidations = new Revalidations(node)
+    await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
+    await revalidations.revalidate(['gone'])
+    expect(asked.filter(key => key.includes('{"tell":[["gone",'))).to.have.length.above(0)
   })
 })
