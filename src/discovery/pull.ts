@@ -24,7 +24,7 @@ export interface PullInit {
  * included if that is easier. In manual mode they become the peers; otherwise those not connected
  * yet are. When `fn` throws, returns something else, or nothing at all, what is known stays. After
  * 30 s without an answer its signal aborts, and it is called again. Of more than 1,000 addresses the
- * first 1,000 count.
+ * first 1,000 count. The signal is of one call: it aborts also when the node stops before the answer.
  */
 export function pull (fn: PullFunction, init: PullInit = {}): Discovery {
   functionOption('pull', fn)

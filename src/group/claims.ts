@@ -229,7 +229,7 @@ export class Claims<V> {
     return underWay.wait({ caller }).catch(async (err: unknown) => {
       // else each of a crowd would be refused in its turn, and wake all others
       if (this.#refused.has(underWay)) throw err
-      // closures may fail at once, one after the other
+      // the closure may have failed at once, and so may the next one
       await untilNextRound(clock)
       return 'again' as const
     })

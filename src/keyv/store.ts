@@ -14,7 +14,7 @@ const LONGER = 2
 /** Milliseconds for which nobody waits for a value that was not made. */
 const PAUSE = 60_000
 /** Milliseconds for `wrap()` of this module to make a value. */
-const MAX_MAKING = 600_000
+export const MAX_MAKING = 600_000
 /** Keys that this process makes, and of which it knows how long they take. */
 const MAX_CLAIMS = 1_000
 /** Keys of an iterator that are read at a time. */
@@ -64,8 +64,6 @@ export interface Begun {
 export class KeyvGroupcache extends EventEmitter {
   /** Keyv 5 has an iterator only for the stores that it knows by name. */
   readonly opts = { dialect: 'redis' }
-  /** Milliseconds for which others wait for a value that is being made; for `wrap()` of this module. */
-  readonly patience: number
   readonly #group: Group<unknown, undefined>
   /** Of the Keyvs that have this store. */
   #namespaces: Array<string | undefined> = []
@@ -90,7 +88,6 @@ export class KeyvGroupcache extends EventEmitter {
     groups.set(cache, known)
     this.#group = known.get(name) ?? cache.group<unknown>(name, { loadTimeout: MAX_MAKING, ...options })
     known.set(name, this.#group)
-    this.patience = options.loadTimeout ?? MAX_MAKING
   }
 
   /** Read by Keyv 6 alone, when it is given the store: then it takes the store as one of its own kind. */

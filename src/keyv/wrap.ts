@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { messageOf, show, warningOf } from '../errors.js'
-import { isStore } from './store.js'
+import { MAX_MAKING, isStore } from './store.js'
 import type { Begun, KeyvGroupcache } from './store.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
@@ -38,7 +38,7 @@ const making = new WeakMap<object, Map<string, Making>>()
 export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promise<T>, { ttl, refreshThreshold = 0 }: WrapOptions = {}): Promise<T> {
   const { store } = keyv
   if (!isStore(store)) throw new InvalidParametersError(`keyv: expected one whose store is a KeyvGroupcache, got ${show(store)}`)
-  const { group, patience } = store
+  const { group } = store
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 
   /** A cache that cannot be read is an empty one: Keyv tells its listeners why. */
@@ -77,7 +77,7 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
     const underWay = here.get(name)
     if (underWay !== undefined && performance.now() < underWay.until) return await underWay.value as T
     const value = makeInTurn(old).finally(() => { if (here.get(name)?.value === value) here.delete(name) })
-    here.set(name, { value, until: performance.now() + patience })
+    here.set(name, { value, until: performance.now() + MAX_MAKING })
     return await value
   }
 

@@ -301,15 +301,15 @@ export class Revalidations {
         return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as Question)
       }
     }) as GroupHandle<Answer>
-    const learn = (): void => { this.learn().catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) }) }
-    cache.addEventListener('ring:change', learn)
+    const learn = (from?: readonly Member[]): void => { this.learn(from).catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) }) }
+    cache.addEventListener('ring:change', () => { learn() })
     // such a member changes no ring
-    cache.addEventListener('member:join', ({ detail }) => { if (detail.weight === 0) learn() })
+    cache.addEventListener('member:join', ({ detail }) => { if (detail.weight === 0 && !detail.self) learn([detail]) })
   }
 
   /** Takes over what the others know. */
-  async learn (): Promise<void> {
-    await Promise.all(this.#others().map(async member => {
+  async learn (from: readonly Member[] = this.#others()): Promise<void> {
+    await Promise.all(from.map(async member => {
       const id = member.peerId.toString()
       const answer = await this.#ask(member, { since: this.#asked.get(id) ?? 0 })
       if (answer === undefined) return
@@ -423,7 +423,7 @@ export class Revalidations {
     while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
       try {
         const answer = await this.#askOnce(member, question)
-        // while the ring changes, another member may answer for an old one
+        // while the ring changes, another member may answer in place of one of an earlier release
         if (answer === undefined || answer.by === id) return answer
       } catch (err) {
         if ((err as Error).name === 'NotStartedError') return undefined

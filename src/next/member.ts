@@ -81,7 +81,8 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     for (const each of SIGNALS) process.off(each, onSignal)
     for (const each of held) process.on(each.signal, each.listener)
     for (const each of held) if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
-    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+    // who has listened once may be at work still
+    if (process.listenerCount(signal) === 0 && !held.some(each => each.signal === signal)) process.kill(process.pid, signal)
   }
   const onSignal = (signal: NodeJS.Signals): void => {
     if (toldAt !== undefined) {

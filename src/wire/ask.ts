@@ -9,7 +9,7 @@ import type { Lease } from '../cache/lease.js'
  *   not have it may ask those who owned the key before it, and so on so many times.
  * - 'look': where the value is in memory; see group/answers.ts. Never loads, and is counted nowhere.
  * - 'outdated': the value if it is old, however old, for who renews it; its `ttl` is its age, and `mayKeep` says that it may be answered in place of an error. Only for a member of protocol 1.1.
- * - 'load': what the loader of that member brings, for the owner of the key, which has none; see group/other-loaders.ts. 'reload': the same, where the owner has an old value. Only for a member of
+ * - 'load': what the loader of that member brings, as a rule for the owner of the key, which has none; see group/other-loaders.ts. 'reload': the same, where the owner has an old value. Only for a member of
  *   protocol 1.2.
  * - 'second': the value if it is in memory and may be answered, also as a second copy. Never loads. Only for a member of protocol 1.2.
  */

@@ -121,7 +121,7 @@ describe('values that callers make', () => {
       expect(got.map(each => each.status === 'fulfilled' ? each.value : each.status)).to.deep.equal(['rejected', 'by the second'])
     })
 
-    it('let the event loop turn between two closures that fail at once', async () => {
+    it('let the event loop turn after the first of many closures that fail at once', async () => {
       const [group] = create()
       const key = cluster.keyOwnedBy(0)
       let tries = 0

@@ -12,8 +12,9 @@ describe('startMember() of groupcache/next', () => {
     expect(status).to.equal(143)
   })
 
-  it('calls a listener once that listens once', () => {
+  it('lets a listener that listens once clean up, and end the process by the same signal', () => {
     const script = argumentsOf(new URL('../support/next-script.ts', import.meta.url))
-    expect(spawnSync(process.execPath, [...script, 'once'], { timeout: 25_000, killSignal: 'SIGKILL' }).signal).to.equal('SIGTERM')
+    const { stdout, signal } = spawnSync(process.execPath, [...script, 'once'], { encoding: 'utf8', timeout: 25_000, killSignal: 'SIGKILL' })
+    expect([stdout, signal]).to.deep.equal(['true cleaned up', 'SIGTERM'])
   })
 })

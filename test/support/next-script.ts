@@ -3,7 +3,7 @@
 import { startMember } from '../../src/next/index.js'
 
 // with 'once', a listener that cleans up and sends the signal again
-if (process.argv[2] === 'once') process.once('SIGTERM', () => { process.kill(process.pid, 'SIGTERM') })
+if (process.argv[2] === 'once') process.once('SIGTERM', () => { setImmediate(() => { process.stdout.write('cleaned up'); process.kill(process.pid, 'SIGTERM') }) })
 else process.on('SIGTERM', end)
 
 function end (): void {
@@ -19,5 +19,7 @@ process.stdout.write(`${String(await startMember() === cache)} `)
 setInterval(() => {}, 1_000)
 // a supervisor and npm each send it
 process.kill(process.pid, 'SIGTERM')
-process.kill(process.pid, 'SIGTERM')
-setTimeout(() => { process.kill(process.pid, 'SIGTERM') }, 1)
+if (process.argv[2] !== 'once') {
+  process.kill(process.pid, 'SIGTERM')
+  setTimeout(() => { process.kill(process.pid, 'SIGTERM') }, 1)
+}

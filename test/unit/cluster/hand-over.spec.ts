@@ -37,6 +37,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
   const server = (keys: Map<string, number>): GroupServer => ({
     format: '',
     memory: {
+      inTouch: () => {},
       share: 100,
       get isFull () { return fixture.isFull },
       get items () { return keys.size },

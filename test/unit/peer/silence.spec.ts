@@ -22,8 +22,8 @@ function start (): End {
 
 /** Asks for a value. @returns when it failed, and with what */
 async function ask ({ requester, clock }: End, waits: Receiver['waits']): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const receiver: Receiver = { waits, whenAborted: () => {}, answered: () => { reject(new Error('it was answered')) }, failed: err => { resolve(`${clock.now()} ${(err as Error).name}`) } }
+  return new Promise(resolve => {
+    const receiver: Receiver = { waits, whenAborted: () => {}, answered: () => { resolve('answered') }, failed: err => { resolve(`${clock.now()} ${(err as Error).name}`) } }
     requester.ask(new ValueRequest({ peer: PEER_ID, group: 'g', key: 'k', ask: 'get', receiver, onLost: () => {} }))
   })
 }

@@ -69,10 +69,10 @@ describe('a request to an origin fails', () => {
     expect((await rejection(asking)).name).to.equal('TimeoutError')
   })
 
-  it('when the origin is silent after the reader has paused for longer than the timeout', async () => {
+  it('[long] when the origin is silent after the reader has paused for longer than the timeout', async () => {
     const sent = Buffer.alloc(4 * 1024 * 1024)
     const url = await originSaying(`HTTP/1.1 200 OK\r\ncontent-length: ${sent.length + 1}\r\n\r\n`, sent)
-    const body = (await askOrigin(url, { ...request, timeout: 500 })).body as IncomingMessage
+    const body = (await askOrigin(url, { ...request, timeout: 2_000 })).body as IncomingMessage
     let hasPaused = false
     body.socket.once('timeout', () => { hasPaused = true })
     await until(() => hasPaused)
