@@ -57,7 +57,7 @@ export function dns (init: DnsInit): Discovery {
       eager: EAGER,
       ask: async ({ signal }) => {
         // a new one each time, because the system's name servers may have changed
-        const { addresses, failure } = await records.addresses(resolver ?? systemResolver(signal))
+        const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system)) : records.addresses(resolver))
         if (failure === undefined) complaint.isOver()
         else if (complaint.isNew(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
         return addresses
@@ -68,15 +68,17 @@ export function dns (init: DnsInit): Discovery {
   }
 }
 
-function systemResolver (signal: AbortSignal): NameResolver {
+/** Node holds the signal of a turn, and so the resolver, for as long as this listens to it. */
+function withSystemResolver<T> (signal: AbortSignal, work: (resolver: NameResolver) => Promise<T>): Promise<T> {
   const resolver = new Resolver(QUERY)
-  signal.addEventListener('abort', () => { resolver.cancel() }, { once: true })
-  return {
+  const cancel = (): void => { resolver.cancel() }
+  signal.addEventListener('abort', cancel, { once: true })
+  return work({
     resolve4: name => resolver.resolve4(name),
     resolve6: name => resolver.resolve6(name),
     resolveSrv: name => resolver.resolveSrv(name),
     lookup
-  }
+  }).finally(() => { signal.removeEventListener('abort', cancel) })
 }
 
 function resolverOption (value: unknown): NameResolver {

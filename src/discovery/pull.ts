@@ -3,6 +3,7 @@
 
 import { durationOption, functionOption, optionsObject } from '../validation.js'
 import { LIST_TIMEOUT, MAX_LISTED_ADDRESSES } from '../constants.js'
+import { firstOf } from '../flight/abort-signal.js'
 import { systemClock } from '../clock.js'
 import { messageOf, show } from '../errors.js'
 import { parseAddress } from '../peer/addresses.js'
@@ -24,7 +25,7 @@ export interface PullInit {
  * included if that is easier. In manual mode they become the peers; otherwise those not connected
  * yet are. When `fn` throws, returns something else, or nothing at all, what is known stays. After
  * 30 s without an answer its signal aborts, and it is called again. Of more than 1,000 addresses the
- * first 1,000 count. The signal is of one call: it aborts also when the node stops before the answer.
+ * first 1,000 count.
  */
 export function pull (fn: PullFunction, init: PullInit = {}): Discovery {
   functionOption('pull', fn)
@@ -108,25 +109,21 @@ export class Polling implements DiscoverySource {
   }
 
   async #ask (signal: AbortSignal): Promise<unknown> {
-    // not a signal of AbortSignal.any(): Node holds such a one, with all its listeners, until it aborts
-    const turn = new AbortController()
+    const silence = new AbortController()
     const late = Promise.withResolvers<never>()
     const timer = this.#clock.setTimeout(() => {
       const reason = new Error(`no answer within ${LIST_TIMEOUT} ms`)
       late.reject(reason)
-      turn.abort(reason)
+      silence.abort(reason)
     }, LIST_TIMEOUT)
     // a node that stops does not wait for a registry
-    const onStop = (): void => {
-      this.#clock.clearTimeout(timer)
-      turn.abort(signal.reason)
-    }
+    const onStop = (): void => { this.#clock.clearTimeout(timer) }
     signal.addEventListener('abort', onStop)
     try {
-      const asking = (async () => this.#init.ask({ signal: turn.signal }))()
+      const asking = (async () => this.#init.ask({ signal: firstOf(signal, silence.signal) }))()
       return await Promise.race([asking, late.promise])
     } finally {
-      this.#clock.clearTimeout(timer)
+      onStop()
       signal.removeEventListener('abort', onStop)
     }
   }

@@ -6,6 +6,7 @@ import { LoadError, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { RPC } from '../../src/tracing.js'
 import { settled } from '../support/fake-clock.js'
+import { startNode, stopNodes } from '../support/nodes.js'
 import { patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
@@ -20,8 +21,11 @@ describe('values that callers make', () => {
 
   before(async () => { cluster = await createTestCluster(3) })
   after(() => cluster.stop())
+  afterEach(stopNodes)
 
   const create = (options = {}): Groups => cluster.group<string>(`made ${++names}`, options).slice(0, 3) as Groups
+  /** At a member without others, where no claim waits for the network. */
+  const alone = async (options = {}): Promise<Group<string>> => (await startNode()).group<string>('alone', options) as Group<string>
   const claimed = async (claim: Promise<{ value: string } | Claim<string>>): Promise<Claim<string>> => {
     const got = await claim
     if ('value' in got) throw new Error(`expected a claim, got ${got.value}`)
@@ -122,8 +126,7 @@ describe('values that callers make', () => {
     })
 
     it('let the event loop turn after the first of many closures that fail at once', async () => {
-      const [group] = create()
-      const key = cluster.keyOwnedBy(0)
+      const [group, key] = [await alone(), 'k']
       let tries = 0
       const soon = Promise.withResolvers<number>()
       const fail = (): string => {
@@ -135,8 +138,7 @@ describe('values that callers make', () => {
     })
 
     it('are made by the next caller when a closure fails that had waited for its turn since before a removal', async () => {
-      const [group] = create({ maxConcurrentLoads: 1 })
-      const key = cluster.keyOwnedBy(0)
+      const [group, key] = [await alone({ maxConcurrentLoads: 1 }), 'k']
       const [begun, held] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
       const other = group.getOrSet(`not ${key}`, () => { begun.resolve(); return held.promise })
       await begun.promise

@@ -5,6 +5,7 @@ import { LIST_TIMEOUT } from '../../../src/constants.js'
 import { dns } from '../../../src/discovery/dns.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
+import { patch } from '../../support/patch.js'
 import { SEEDS, seeded } from '../../support/seeds.js'
 import type { FakeContext } from '../../support/fake-context.js'
 import type { DiscoverySource, DnsInit, NameResolver } from '../../../src/index.js'
@@ -300,5 +301,25 @@ describe('dns()', () => {
       expect(() => dns({ hostname: NAME, port: 1, resolver: {} as never })).to.throw(InvalidParametersError, /^dns resolver.resolve4: expected a function, got undefined$/)
       expect(() => dns({ hostname: NAME, port: 1, resolver: { ...fakeResolver({}), lookup: 5 as never } })).to.throw(InvalidParametersError, /^dns resolver.lookup: expected a function, got 5$/)
     })
+  })
+})
+
+describe('dns() with the resolver of the system', () => {
+  it('holds no resolver of a turn that is over', async () => {
+    const clock = new FakeClock()
+    const { context, replaced } = fakeContext()
+    let held = 0
+    const restore = patch(Resolver, 'cancel', () => () => { held++ })
+    try {
+      // an address takes no question to a name server
+      const source = dns({ hostname: '127.0.0.1', port: 4001, interval: 1_000, clock })(context)
+      void source.start()
+      await clock.advance(20_000)
+      await source.stop()
+    } finally {
+      restore()
+    }
+    expect(replaced.length).to.be.above(10)
+    expect(held).to.equal(0)
   })
 })

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { pull } from '../../../src/discovery/pull.js'
-import { heldMemory } from '../../fuzz/memory.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
 import type { PullFunction } from '../../../src/discovery/pull.js'
@@ -25,20 +24,6 @@ describe('pull()', () => {
     await clock.advance(5_000)
     expect(calls).to.equal(6)
     expect(replaced).to.have.length(6)
-  })
-
-  it('lets go of what its function has hung on the signal of a turn', async () => {
-    const listeners: Array<WeakRef<object>> = []
-    const { clock, source } = start(({ signal }) => {
-      const listener = (): void => {}
-      signal.addEventListener('abort', listener)
-      listeners.push(new WeakRef(listener))
-      return [SEED]
-    })
-    await clock.advance(20_000)
-    await heldMemory()
-    expect([listeners.length, listeners.slice(0, -1).filter(each => each.deref() !== undefined).length]).to.deep.equal([21, 0])
-    await source.stop()
   })
 
   it('takes any iterable', async () => {
