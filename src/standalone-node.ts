@@ -91,8 +91,8 @@ const GOSSIP_LIMITS = {
 /** That many pieces of news, of a kilobyte each. A longer message ends its stream. */
 const MAX_GOSSIP_BYTES = 2 * 1024 * 1024
 
-/** Milliseconds. */
-const QUEUES_GONE_AFTER = 2
+/** The locks of libp2p's peer store open by timers of a millisecond, two in a row for a read. A node that stops waits for so many in a row: on a busy machine, one longer timer would overtake them. */
+const LOCK_TIMERS = 4
 
 /** What of the options is the node's own affair. */
 type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: GroupcacheOptions[Name] | undefined }
@@ -248,10 +248,11 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     const clearTimers = leftoverTimers(this.#parts)
     await this.libp2p.stop()
     clearTimers()
-    // what was closed has gone when the event loop has come round, and libp2p's queues have when their last millisecond is over
-    await delay(QUEUES_GONE_AFTER)
-    // the setImmediate of node:timers/promises calls itself for ever in Next.js 16.1
-    await new Promise<void>(nextRound)
+    // what was closed has gone when the event loop has come round; the setImmediate of node:timers/promises calls itself for ever in Next.js 16.1
+    for (let i = 0; i < LOCK_TIMERS; i++) {
+      await new Promise<void>(nextRound)
+      await delay(1)
+    }
   }
 
   /** Ends as a killed process does: without a goodbye, and with nothing handed over. For tests that want to see it happen. */

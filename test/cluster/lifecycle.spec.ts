@@ -77,6 +77,27 @@ describe('life and calls at the wrong time', () => {
     for (const [i, kind] of kinds.entries()) expect(open(kind), kind).to.be.at.most(before[i] as number)
   })
 
+  it('a node whose peer store is read as it stops leaves no timer, though each round of the event loop takes long', async () => {
+    const node = await startNode()
+    const timers = new TimerWatch()
+    let isBusy = true
+    const work = (): void => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
+      if (isBusy) setImmediate(work)
+    }
+    let read: Promise<boolean> | undefined
+    node.libp2p.addEventListener('stop', () => {
+      read = node.libp2p.peerStore.has(node.peerId)
+      setImmediate(work)
+    })
+    await node.stop()
+    isBusy = false
+    const left = timers.now()
+    timers.end()
+    expect(await read).to.be.a('boolean')
+    expect(left).to.deep.equal([])
+  })
+
   it('ready, addPeer and setPeers of a stopped node say so, and ready does when the node stops', async () => {
     const [node, other] = await Promise.all([startNode(), startNode()])
     expect(await nameOf(node.ready({ members: 5, signal: AbortSignal.abort('no error') }))).to.equal('AbortError')

@@ -8,7 +8,7 @@ const SHORT = 50
 const RUNNER = 'resetTimeout'
 
 export class TimerWatch {
-  readonly #timers = new Map<number, { timer: NodeJS.Timeout & { _idleTimeout?: number }, stack: string }>()
+  readonly #timers = new Map<number, { timer: NodeJS.Timeout & { _idleTimeout?: number, _destroyed?: boolean }, stack: string }>()
   readonly #hook = createHook({
     init: (id, type, _trigger, resource) => {
       if (type !== 'Timeout') return
@@ -27,7 +27,12 @@ export class TimerWatch {
   async left (): Promise<string[]> {
     // what has been cleared is told of in a later turn
     await new Promise(resolve => { setImmediate(() => { setImmediate(resolve) }) })
-    const left = [...this.#timers.values()].filter(({ timer }) => timer.hasRef() && (timer._idleTimeout ?? 0) > SHORT)
+    return this.now(SHORT)
+  }
+
+  /** Where those were set that wait at this moment, for longer than so many milliseconds in all. */
+  now (longerThan = 0): string[] {
+    const left = [...this.#timers.values()].filter(({ timer }) => timer.hasRef() && timer._destroyed !== true && (timer._idleTimeout ?? 0) > longerThan)
     return left.map(({ stack }) => stack.split('\n').slice(2).filter(line => !line.includes('node:internal')).slice(0, 4).join('\n'))
   }
 
