@@ -303,7 +303,7 @@ export interface RingPeersInit {
 
 export class RingPeers extends GroupRing implements Peers {
   readonly network: Network
-  readonly standing: { readonly until: number }
+  readonly standing: Peers['standing']
   readonly #init: RingPeersInit
   readonly #group: string | undefined
 

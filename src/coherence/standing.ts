@@ -15,6 +15,8 @@ export interface StandingInit {
 export class Standing {
   /** {@link Clock.now} up to which memory may be answered from: the one number that the read path compares. */
   until = -Infinity
+  /** How often this process had to ask what it missed. */
+  lapses = 0
   readonly #init: StandingInit
   #timer: Timer | undefined
   #regaining: Promise<void> | undefined
@@ -54,6 +56,7 @@ export class Standing {
 
   #suspendFor (work: () => Promise<void>): Promise<void> {
     this.until = -Infinity
+    this.lapses++
     this.#init.onLapse()
     this.#pending++
     const regaining = Promise.all([this.#regaining, this.#finish(work)]).then(() => {})

@@ -283,6 +283,13 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
+  /** No part of the API: changes when this process may have missed something, for it was frozen, given up, or apart from a member. */
+  get lapses (): number {
+    const { peers, clock } = this.#init
+    if (peers.isOpen && clock.now() >= peers.standing.until) void peers.regain()
+    return peers.standing.lapses
+  }
+
   peek (key: string): V | undefined {
     checkKey(key)
     return this.#group.peek(key)

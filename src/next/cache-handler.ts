@@ -93,6 +93,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       }
       if (site === undefined) return await onDisk() ?? null
       const { entries, revalidations } = site
+      await revalidations.caughtUp()
       const isFetch = context.kind === 'FETCH'
       const id = await this.#id(key, isFetch)
       const isGood = (entry: Entry): boolean => !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isOver(entry, entry.cacheControl?.expire)

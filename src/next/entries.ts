@@ -224,7 +224,7 @@ const MAX_FETCHED_BYTES = 50 * 1024 * 1024
 /** For `next build`, which has no member. What one page has fetched, the others need not: each process of the build keeps it for itself. */
 export class BuildSite {
   readonly #made = new LRUCache<string, Stamped>({ maxSize: MAX_FETCHED_BYTES, sizeCalculation: entry => serialize(entry).byteLength })
-  readonly revalidations = { isExpired: () => false, isStale: () => false, revalidate: async () => {}, lend () {} }
+  readonly revalidations = { isExpired: () => false, isStale: () => false, caughtUp: async () => {}, revalidate: async () => {}, lend () {} }
   readonly entries = {
     get: async <E extends Stamped> (key: string, isGood: (entry: E) => boolean, { otherwise }: Search<E>): Promise<E | undefined> => {
       const made = this.#made.get(key) as E | undefined
@@ -247,6 +247,8 @@ export type CurrentSite = () => Site | BuildSite | undefined
 //
 //   revalidate() at A ──► each member notes the time, and says so ──► it resolves: no process takes what is older for fresh
 //   a member joins    ──► each asks each for what it has noted since it was asked last
+//   B was frozen, or apart from A ──► B asks each before it answers from the cache
+//   A takes B for a member again  ──► B asks A once more: until then A told it of nothing
 
 const MAX_TAGS = 50_000
 /** Tags of what was lent, and for how many milliseconds it is known: nothing takes longer to make. */
@@ -269,8 +271,8 @@ type Told = readonly [tag: string, expired: number, stale: number, until: number
 
 interface Answer { readonly by: string, readonly now: number, readonly told: readonly Told[], readonly forgotten: number }
 
-/** What a member is told, or asked for: all that it has noted since a time of its own clock. */
-type Question = { readonly tell: readonly Told[] } | { readonly since: number }
+/** What a member is told, or asked for: all that it has noted since a time of its own clock. `by` wants to be asked in return. */
+type Question = { readonly tell: readonly Told[] } | { readonly since: number, readonly by?: string | undefined }
 
 const NEVER: Times = { expired: 0, stale: 0, until: Infinity }
 
@@ -289,6 +291,8 @@ export class Revalidations {
   readonly #asked = new Map<string, number>()
   /** Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()
+  /** Up to which of {@link GroupHandle.lapses} the others were asked. */
+  #catchUp = { lapses: 0, done: Promise.resolve() }
 
   constructor (cache: Groupcache) {
     this.#cache = cache
@@ -301,17 +305,26 @@ export class Revalidations {
         return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as Question)
       }
     }) as GroupHandle<Answer>
-    const learn = (from?: readonly Member[]): void => { this.learn(from).catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) }) }
-    cache.addEventListener('ring:change', () => { learn() })
-    // such a member changes no ring
-    cache.addEventListener('member:join', ({ detail }) => { if (detail.weight === 0 && !detail.self) learn([detail]) })
+    cache.addEventListener('ring:change', () => { void this.#learnOrWarn() })
+    cache.addEventListener('member:join', ({ detail }) => { if (!detail.self) void this.#learnOrWarn([detail], cache.peerId.toString()) })
   }
 
-  /** Takes over what the others know. */
-  async learn (from: readonly Member[] = this.#others()): Promise<void> {
+  /** Resolves when this process knows what was revalidated while it was out of touch, or has waited long enough for a member that is silent. */
+  caughtUp (): Promise<void> {
+    const { lapses } = this.#group
+    if (lapses !== this.#catchUp.lapses) this.#catchUp = { lapses, done: within(systemClock, ANSWER, this.#learnOrWarn(), () => {}) }
+    return this.#catchUp.done
+  }
+
+  #learnOrWarn (from?: readonly Member[], by?: string): Promise<void> {
+    return this.learn(from, by).catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) })
+  }
+
+  /** Takes over what the others know. @param by - the id of this member, if they are to ask it in return */
+  async learn (from: readonly Member[] = this.#others(), by?: string): Promise<void> {
     await Promise.all(from.map(async member => {
       const id = member.peerId.toString()
-      const answer = await this.#ask(member, { since: this.#asked.get(id) ?? 0 })
+      const answer = await this.#ask(member, { since: this.#asked.get(id) ?? 0, by })
       if (answer === undefined) return
       this.#asked.set(id, answer.now)
       this.#forgotten = Math.max(this.#forgotten, answer.forgotten)
@@ -406,6 +419,7 @@ export class Revalidations {
   #answer (question: Question): Answer {
     const now = Date.now()
     const told: Told[] = []
+    if ('by' in question) void this.#learnOrWarn(this.#others().filter(member => member.peerId.toString() === question.by))
     if ('tell' in question) this.#note(question.tell)
     else for (const [tag, { expired, stale, until, noted }] of this.#tags) if (noted >= question.since) told.push([tag, expired, stale, until === Infinity ? null : until])
     return { by: this.#cache.peerId.toString(), now, told, forgotten: this.#forgotten }

@@ -44,6 +44,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const site = current()
       if (site === undefined) return undefined
       const { entries, revalidations } = site
+      await revalidations.caughtUp()
       const isGood = ({ tags, madeAt, timestamp, expire }: Entry): boolean => !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
       const found = await entries.get<Entry>(`use ${key}`, isGood, { sort: `use ${key}`, patience: PATIENCE, isTold: true, storing: storing.get(key) })
       if (found === undefined) return undefined

@@ -61,9 +61,7 @@ describe('the cache keeps what a driver answers', () => {
     let server: PrivateMariadb | undefined
     before(async function () {
       server = await startPrivateMariadb()
-      if (server !== undefined) return
-      console.log('      mariadbd was not found: apt-get install mariadb-server-core')
-      this.skip()
+      if (server === undefined) leaveOut(this, 'it takes MariaDB: apt-get install mariadb-server-core')
     })
     after(async () => { await server?.stop() })
 

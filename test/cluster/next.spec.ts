@@ -5,10 +5,13 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pause, systemClock } from '../../src/clock.js'
+import { Standing } from '../../src/coherence/standing.js'
+import { GroupHandle } from '../../src/group/group-handle.js'
 import { cacheHandlerOf } from '../../src/next/cache-handler.js'
 import { BuildSite, Site } from '../../src/next/entries.js'
 import { useCacheHandlerOf } from '../../src/next/use-cache-handler.js'
 import { createTestCluster, type TestCluster } from '../../src/testing/index.js'
+import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { CacheHandler, CacheControl, Found, UseCacheEntry } from '../../src/next/cache-handler.js'
@@ -302,6 +305,57 @@ describe('groupcache/next', () => {
     } finally {
       await own.stop()
     }
+  })
+
+  describe('an instance that was given up, and so not told of a revalidation', () => {
+    let own: TestCluster
+    let sites: [Site, Site]
+    let standings: Standing[]
+    beforeEach(async () => {
+      standings = []
+      const undo = patch(Standing, 'start', start => function (this: Standing) {
+        standings.push(this)
+        start.call(this)
+      })
+      own = await createTestCluster(2).finally(undo)
+      // its own ring stays as it was
+      for (const node of own.nodes) node.addEventListener('ring:change', event => { event.stopImmediatePropagation() })
+      sites = own.nodes.map(node => new Site(node)) as [Site, Site]
+    })
+    afterEach(() => own.stop())
+
+    async function revalidateUntold (tag: string): Promise<void> {
+      const undo = patch(GroupHandle, 'loadAt', () => () => Promise.resolve('no loader'))
+      await sites[0].revalidations.revalidate([tag]).finally(undo)
+      expect(sites[1].revalidations.isExpired([tag], 1)).to.equal(false)
+    }
+    const freeze = (): void => { for (const standing of standings) standing.until = systemClock.now() }
+
+    it('shows the old page to nobody when it wakes', async () => {
+      const handler = new (cacheHandlerOf(() => sites[1]))()
+      await handler.set('/frozen', page('old', 'missed'), { cacheControl: FOR_EVER })
+      expect(htmlOf(await handler.get('/frozen', PAGE))).to.equal('old')
+      await revalidateUntold('missed')
+      freeze()
+      expect(await handler.get('/frozen', PAGE)).to.equal(null)
+    })
+
+    it('nor what "use cache" had returned', async () => {
+      const use = useCacheHandlerOf(() => sites[1])
+      await use.set('frozen', Promise.resolve(made('old', { tags: ['missed'] })))
+      expect(await textOf(await use.get('frozen'))).to.equal('old')
+      await revalidateUntold('missed')
+      freeze()
+      expect(await use.get('frozen')).to.equal(undefined)
+    })
+
+    it('hears of it when the other one takes it for a member again', async () => {
+      await revalidateUntold('missed')
+      const [first] = own.nodes
+      first?.dispatchEvent(new CustomEvent('member:join', { detail: first.members.find(member => !member.self) }))
+      await until(() => sites[1].revalidations.isExpired(['missed'], 1), { what: 'the revalidation at the other instance' })
+      expect(sites[1].revalidations.isExpired(['other'], 1)).to.equal(false)
+    })
   })
 
   it('knows what was revalidated when the process that did it is killed, and in one that joins', async () => {
