@@ -8,6 +8,7 @@ import { build, transform } from 'esbuild'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 /** What specs and simulations import lies in these. */
 const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres', 'examples/undici']
+const FILES = ['examples/free-ports.ts']
 /** Tests start many of these programs. Packed into one file, as dist/ is, each starts in half of the time. */
 const WORKERS = ['test/support/worker', 'test/soak/worker', 'test/overload/worker']
 /** For `node`, in front of such a program. One thread collects garbage: the others have their own work. */
@@ -19,7 +20,7 @@ export async function compile () {
   const folder = mkdtempSync(join(ROOT, '.tmp-compiled-'))
   process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
   const tsconfigRaw = readFileSync(join(ROOT, 'tsconfig.json'), 'utf8')
-  const files = FOLDERS.flatMap(name => readdirSync(join(ROOT, name), { recursive: true, encoding: 'utf8' }).map(file => join(name, file)))
+  const files = [...FILES, ...FOLDERS.flatMap(name => readdirSync(join(ROOT, name), { recursive: true, encoding: 'utf8' }).map(file => join(name, file)))]
   await Promise.all(files.filter(file => /(?<!\.d)\.ts$|\.m?js$/.test(file)).map(async file => {
     const source = join(ROOT, file)
     const { code } = await transform(readFileSync(source, 'utf8'), {

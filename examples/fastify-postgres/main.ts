@@ -6,11 +6,10 @@ import { fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import pg from 'pg'
 import { startPrivatePostgres } from './private-postgres.js'
+import { freePorts } from '../free-ports.js'
 import type { ChildProcess } from 'node:child_process'
-import type { AddressInfo } from 'node:net'
 
 const INSTANCES = 3
 const REQUESTS = 300
@@ -109,13 +108,4 @@ async function startInstances (): Promise<string[]> {
     const [address] = await Promise.race([once(child, 'message'), once(child, 'exit').then(() => { throw new Error('an instance ended while it was starting') })]) as [string]
     return address
   }))
-}
-
-/** For the caches to find each other by. In production it is the same fixed port on every host. */
-async function freePorts (count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map(server => once(server, 'listening')))
-  const ports = servers.map(server => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))))
-  return ports
 }

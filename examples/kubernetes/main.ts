@@ -3,11 +3,10 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
+import { freePorts } from '../free-ports.js'
 import type { GroupcacheStats } from 'groupcache'
 import type { ChildProcess } from 'node:child_process'
-import type { AddressInfo } from 'node:net'
 
 const REPLICAS = 3
 const KEYS = 100
@@ -98,12 +97,4 @@ assert.deepEqual(await Promise.all(pods.map(pod => pod.terminate())), [0, 0, 0])
 async function total (count: 'loads'): Promise<number> {
   const all = await Promise.all(pods.map(pod => pod.stats()))
   return all.reduce((sum, { groups }) => sum + (groups['squares']?.[count] ?? NaN), 0)
-}
-
-async function freePorts (count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map(server => once(server, 'listening')))
-  const found = servers.map(server => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))))
-  return found
 }

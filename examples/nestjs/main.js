@@ -11,7 +11,8 @@ async function startProcess () {
   return { child, url }
 }
 
-const [first, second] = await Promise.all([startProcess(), startProcess()])
+const first = await startProcess()
+const second = await startProcess()
 const names = new Map([[first.child.pid, 'the first'], [second.child.pid, 'the second']])
 
 const ask = async ({ url }) => names.get((await (await fetch(`${url}/reports/7`)).json()).madeBy)

@@ -5,12 +5,11 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { request } from 'node:http'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { AddressInfo } from 'node:net'
+import { freePort } from '../free-ports.js'
 
 interface Answer { square: number, pid: number, loads: number }
 
@@ -71,12 +70,4 @@ async function get (key: number): Promise<Answer> {
 
 function sum (loads: Map<number, number>): number {
   return [...loads.values()].reduce((sum, count) => sum + count, 0)
-}
-
-async function freePort (): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await new Promise(resolve => server.close(resolve))
-  return port
 }

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { ROOT } from '../support/documents.js'
-import { freePort } from '../support/free-port.js'
+import { freePort } from '../../examples/free-ports.js'
 import { until } from '../support/until.js'
 
 async function isOpen (port: number): Promise<boolean> {

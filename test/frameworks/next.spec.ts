@@ -149,11 +149,9 @@ for (const [version, isCached] of SITES) {
         const newer = await seen(b, 'hanging')
         expect(newer).to.not.equal(old)
         await site?.mark(`hangs for ${a.pid}`, false)
-        await until(async () => {
-          const text = await seen(b, 'hanging')
-          expect(text).to.not.equal(old)
-          return text !== newer
-        }, { timeout: 30_000 })
+        let next = newer
+        await until(async () => (next = await seen(b, 'hanging')) !== newer, { timeout: 30_000 })
+        expect(next).to.not.equal(old)
       })
     }
 

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeBlocks, readDocument, ROOT } from '../support/documents.js'
-import { freePort } from '../support/free-port.js'
+import { freePort } from '../../examples/free-ports.js'
 import { until } from '../support/until.js'
 
 const PROGRAMS = ['getting-started.md', 'with-your-framework.md'].flatMap(page => codeBlocks(readDocument(`docs/${page}`)))

@@ -2,6 +2,8 @@
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { existsSync, writeFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -25,9 +27,11 @@ describe('an application without a cluster name', function () {
     const own = join(folder, application)
     await mkdir(own, { recursive: true })
     await symlink(join(ROOT, 'node_modules'), join(own, 'node_modules')).catch(() => {})
-    await writeFile(join(own, 'package.json'), JSON.stringify({ name: application, type: 'module' }))
-    await writeFile(join(own, 'main.ts'), `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'src/index.ts'))}\n${code}`)
-    const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', 'main.ts'], { cwd: own, timeout: 100_000 })
+    // another process of the same package may be reading what is there
+    const main = `${randomUUID()}.ts`
+    if (!existsSync(join(own, 'package.json'))) writeFileSync(join(own, 'package.json'), JSON.stringify({ name: application, type: 'module' }))
+    await writeFile(join(own, main), `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'src/index.ts'))}\n${code}`)
+    const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', main], { cwd: own, timeout: 100_000 })
     return JSON.parse(stdout) as T
   }
 

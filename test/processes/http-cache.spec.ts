@@ -63,7 +63,8 @@ describe('groupcache serve in front of an origin', function () {
   })
 
   it('keeps what gives no hint for long enough that a rush on it does not reach the origin', async () => {
-    serves('no-hint', {})
+    // a Date has whole seconds, and so may make an answer a second old
+    pages.set('/no-hint', (_request, response) => { Object.assign(response, { sendDate: false }).end('no-hint') })
     const rush = await Promise.all(Array.from({ length: 10 }, () => get('no-hint')))
     expect([new Set(rush.map(({ status }) => status)), (await get('no-hint')).headers['cache-status'], asked]).to.deep.equal([new Set([200]), 'groupcache; hit; ttl=2', ['/no-hint']])
     await until(async () => (await get('no-hint')).headers['cache-status']?.includes('hit') === false)
@@ -207,7 +208,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(await told()).to.deep.equal(['1.1 groupcache', '127.0.0.1', 'http', host])
     expect(await told({ via: '1.0 front', 'x-forwarded-for': '192.0.2.1', 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.example' })).to.deep.equal(['1.0 front, 1.1 groupcache', '192.0.2.1, 127.0.0.1', 'https', 'shop.example'])
 
-    pages.set('/fresh', ({ headers }, response) => response.writeHead(headers['if-none-match'] === undefined ? 200 : 304, { 'cache-control': 'max-age=1', etag: '"1"', via: '1.1 behind' }).end())
+    pages.set('/fresh', ({ headers }, response) => Object.assign(response, { sendDate: false }).writeHead(headers['if-none-match'] === undefined ? 200 : 304, { 'cache-control': 'max-age=1', etag: '"1"', via: '1.1 behind' }).end())
     const seen = new Set<string>()
     await until(async () => {
       const { headers } = await get('fresh')
@@ -309,7 +310,7 @@ describe('groupcache serve in front of an origin', function () {
       response.writeHead(200, { 'cache-control': 'max-age=60' }).write('first')
       void delay(50).then(() => response.destroy())
     })
-    for (let i = 0; i < 2; i++) expect(await get('broken').then(({ body }) => String(body), (err: Error) => err.message)).to.equal('aborted')
+    for (let i = 0; i < 2; i++) expect(await get('broken').then(({ body }) => String(body), (err: Error) => err.message), 'after the head, or before').to.be.oneOf(['aborted', 'socket hang up'])
     expect(asked).to.have.length(2)
   })
 
