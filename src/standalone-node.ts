@@ -174,8 +174,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   readonly service: Startable
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
-  #starting: Promise<void> | undefined
-  #stopping: Promise<void> | undefined
+  #lastTurn = Promise.resolve()
 
   constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, folderKeys?: readonly FolderKey[]) {
     super(components, init, mayJoin, folderKeys)
@@ -207,29 +206,29 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     this.service = service
   }
 
-  override async start (): Promise<void> {
-    // set in the caller's tick, so that a stop right behind it finds it
-    this.#starting ??= this.#startNode().finally(() => { this.#starting = undefined })
-    await this.#starting
+  override start (): Promise<void> {
+    return this.#inTurn(() => this.#startNode())
+  }
+
+  override stop (): Promise<void> {
+    return this.#inTurn(() => this.#stopNode())
+  }
+
+  /** Starts and stops take effect in the order of their calls, whether or not anybody waits for them. */
+  #inTurn (step: () => Promise<void>): Promise<void> {
+    const turn = this.#lastTurn.then(step)
+    // a step that fails tells whoever called it
+    this.#lastTurn = turn.catch(() => {})
+    return turn
   }
 
   async #startNode (): Promise<void> {
-    await this.#stopping
     if (this.libp2p.status !== 'stopped') return
     try {
       await this.libp2p.start()
     } catch (err) {
       throw listenErrorOf(err) ?? err
     }
-  }
-
-  override async stop (): Promise<void> {
-    // a start that fails tells whoever called it
-    await this.#starting?.catch(() => {})
-    if (this.libp2p.status === 'started') {
-      this.#stopping = this.#stopNode().finally(() => { this.#stopping = undefined })
-    }
-    await this.#stopping
   }
 
   unref (): this {
@@ -243,6 +242,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   }
 
   async #stopNode (): Promise<void> {
+    if (this.libp2p.status !== 'started') return
     // until it has said goodbye
     this.#hold.ref()
     const clearTimers = leftoverTimers(this.#parts)

@@ -148,6 +148,8 @@ export class Admission {
     let isOther = false
     try {
       connection = await dialler.connect(address, signal)
+      // a service may stop while its node goes on: the swap would wait for its next start
+      this.#checkOpen()
       const { remotePeer } = connection
       if (remotePeer.equals(this.#init.self)) return remotePeer
       const record = await exchange.swap(remotePeer, signal)
@@ -160,7 +162,7 @@ export class Admission {
       putLast(this.#answeredAt, address.toString(), { id: record.id, isStill: true }, MAX_MEMBERS)
       return remotePeer
     } catch (err) {
-      if (signal?.aborted === true || err instanceof HandshakeRefusedError) throw err
+      if (signal?.aborted === true || err instanceof HandshakeRefusedError || (err instanceof NotStartedError && !this.#init.isOpen())) throw err
       // an address of ours that only dialling could tell, a DNS name for example
       if (isOfSelf(err)) {
         // in manual mode lists are gone through again and again; behind a name there may be another one next time

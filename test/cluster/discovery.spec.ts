@@ -163,17 +163,31 @@ describe('discovery', () => {
     expect(await waiting).to.equal('AbortError')
   })
 
+  const createNode = async (peers: string[], mayDial = Promise.resolve()) => createLibp2p({
+    connectionGater: { denyDialMultiaddr: () => mayDial.then(() => false) },
+    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ discovery: [bootstrap(peers)] }) }
+  })
+
+  it('fails addPeer when the service stops during its dial, and its node goes on', async () => {
+    const stopped = Promise.withResolvers<void>()
+    const [first, second] = [await createNode([]), await createNode([], stopped.promise)]
+    try {
+      const adding = second.services.cache.addPeer(String(first.getMultiaddrs()[0])).then(() => 'no error', (err: Error) => err.name)
+      await second.services.cache.stop()
+      stopped.resolve()
+      expect(await adding).to.equal('NotStartedError')
+    } finally {
+      await Promise.all([first.stop(), second.stop()])
+    }
+  })
+
   it('works as a service of a libp2p node that is already there', async () => {
-    const start = (peers: string[]): Promise<Awaited<ReturnType<typeof createNode>>> => createNode(peers)
-    const createNode = async (peers: string[]) => createLibp2p({
-      addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
-      transports: [tcp()],
-      connectionEncrypters: [noise()],
-      streamMuxers: [yamux()],
-      services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ discovery: [bootstrap(peers)] }) }
-    })
-    const first = await start([])
-    const second = await start(first.getMultiaddrs().map(String))
+    const first = await createNode([])
+    const second = await createNode(first.getMultiaddrs().map(String))
     try {
       const caches = [first.services.cache, second.services.cache]
       await bothReady(caches)

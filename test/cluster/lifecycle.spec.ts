@@ -43,6 +43,15 @@ describe('life and calls at the wrong time', () => {
     expect(node.multiaddrs).to.deep.equal([])
   })
 
+  it('stop and start right behind each other end started', async () => {
+    const node = await startNode()
+    await Promise.all([node.stop(), node.start()])
+    expect(node.libp2p.status).to.equal('started')
+    await node.stop()
+    await Promise.all([node.start(), node.stop(), node.start()])
+    expect(node.libp2p.status).to.equal('started')
+  })
+
   it('a node that is stopped twice at once says goodbye, and both wait until it has stopped', async () => {
     const [a, b] = await testNodes(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const events: string[] = []

@@ -157,7 +157,7 @@ export class GroupNode implements Peers {
   readonly self: string
   readonly clock: NodeClock
   /** Whether this process was frozen is asked only of one that {@link mayFreeze}: for the others time may jump. */
-  standing: { readonly until: number } = { until: Infinity }
+  standing: Peers['standing'] = { until: Infinity, lapses: 0 }
   readonly coherence: Coherence
   readonly network: Others = this.#others()
   readonly mark = 0
