@@ -267,13 +267,13 @@ export class Restless {
   #limit = MIN_LIMIT
 
   /**
-   * Whether a change of a member is to be taken in, and counts it if so. That a member goes is always taken in.
+   * Whether a change of a member is to be taken in, and counts it if so. That a member goes is always taken in, and so is that it gives up its keys before.
    *
    * @param known - what is known of it so far
    * @param now - {@link Clock.now}
    */
   mayChange (known: MemberRecord, record: MemberRecord, now: number): boolean {
-    const isOther = !isPresent(known) || known.weight !== record.weight || known.name !== record.name || describedBy(record, known) !== known
+    const isOther = !isPresent(known) || (known.weight !== record.weight && record.weight > 0) || known.name !== record.name || describedBy(record, known) !== known
     if (!isPresent(record) || !isOther) return true
     let changes = this.#changes.get(record.id)
     if (changes === undefined) {

@@ -17,10 +17,10 @@ describe('a member that changes its place on the ring', () => {
     })
   }
 
-  it('may go, be suspected and contradict as often as it likes', () => {
+  it('may give up its keys, go, be suspected and contradict as often as it likes', () => {
     const restless = new Restless()
     for (let i = 0; i < 10 * MAX_CHANGES; i++) {
-      for (const record of [left('m', i), dead('m', i), suspect('m', i), alive('m', i)]) expect(restless.mayChange(alive('m'), record, 0)).to.equal(true)
+      for (const record of [weighs(0), left('m', i), dead('m', i), suspect('m', i), alive('m', i)]) expect(restless.mayChange(alive('m'), record, 0)).to.equal(true)
     }
     expect(restless.size).to.equal(0)
   })

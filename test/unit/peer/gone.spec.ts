@@ -137,4 +137,19 @@ describe('a peer is forgotten', () => {
     expect(lastContacts.slice(0, 3)).to.deep.equal([undefined, 1, 2])
     expect(lastContacts.at(-1)).to.equal(MAX_MEMBERS)
   })
+
+  it('also among those who would be told of a removal, though there never is one', async () => {
+    const { clock, near } = await startRpcPair()
+    const stream = new FakeStream()
+    near.accept(stream, who('visitor'))
+    await Promise.resolve()
+    await Promise.resolve()
+    stream.abort(new Error('it goes'))
+    clock.jump(LEASE)
+    newcomers(near.network, 'd')
+    let isLookedAt = false
+    Object.defineProperty(near.network.peer(who('visitor')), 'silentSince', { get: () => { isLookedAt = true } })
+    near.network.holders()
+    expect(isLookedAt).to.equal(false)
+  })
 })
