@@ -31,7 +31,7 @@ import { outside } from './outside.js'
 import { settingsOf } from './settings.js'
 import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption } from './validation.js'
 import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfRefusal, warnOfTakenName } from './warnings.js'
-import { DAY, FIGURES } from './wire/messages.js'
+import { DAY, DISMISS, FIGURES } from './wire/messages.js'
 import type { KeptValues } from './folder/kept-values.js'
 import type { FolderKey } from './folder/sealed-file.js'
 import type { GroupSettings } from './group/settings.js'
@@ -148,11 +148,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       emitWarning: log.warn,
       figures: question => this.#figures.tell(question),
       onDay: day => { this.#figures.day.take(day) },
+      onDismiss: member => { this.#figures.events.note('dismiss', member) },
       mayJoin,
       onMember: (kind, member) => {
         this.#metrics?.event(kind)
         this.#kept?.onMember(member.peerId.toString(), kind)
-        const before = this.#figures.events.note(kind, { name: member.name, id: member.peerId.toString() })
+        const before = this.#figures.events.note(kind, { name: member.name, id: member.peerId.toString(), weight: member.weight })
         // one that stops itself sees others off that stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
@@ -354,6 +355,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#cluster.core.replicator.isPending
   }
 
+  /** A member may run without an address. */
+  get isRunning (): boolean {
+    return !this.#life.isStopped
+  }
+
   /** As `ready` asks for. @throws NameTakenError */
   isReadyWith (members: number): boolean {
     return !this.#life.isStopped && this.#readiness.isReady(members)
@@ -392,9 +398,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#figures.events.count++
   }
 
-  /** Somebody says that a member which died is not expected back. */
+  /** Somebody says that a member which died is not expected back. All are told: each has it in its metrics. */
   dismiss (member: { name: string, id: string }): void {
     this.#figures.events.note('dismiss', member)
+    for (const { self, peerId } of this.members) {
+      if (!self) this.#cluster.core.network.peer(peerId.toString()).call(DISMISS, member).catch((err: unknown) => { this.#log('%p was not told that a member is not coming back - %e', peerId, err) })
+    }
   }
 
   /** The last `most` removals of a tag or of a whole group that this node was told of, the latest first. */

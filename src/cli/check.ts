@@ -3,28 +3,31 @@
 import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
 import { CliError } from './command.js'
 import { lines, plain } from './text.js'
+import { LATE, NEW_FOR } from '../side-door/findings.js'
 import type { Command } from './command.js'
 import type { Look } from '../side-door/watch.js'
 
 /** One a second. A member that has said nothing by then is frozen, or cut off, and the verdict says so. */
 const MOST_LOOKS = 6
+/** Milliseconds. The member that is asked may freeze, and a proxy may hold back its stream. */
+const DEADLINE = 20_000
 const WIDE = 100
 
 export const check: Command = {
   name: 'check',
   args: [],
   summary: 'Whether the whole cluster is well, what is wrong, and what to do. Exit code 0: it is; 1: it is not; 2: nobody could be asked.',
-  details: 'It answers within a second, or after some seconds where a member does not answer.',
+  details: 'It answers within a second, or after some seconds where a member is slow or does not answer.',
   flags: { ...CLIENT_FLAGS, lenient: { type: 'boolean', help: 'exit code 0 also when the cache works but something is off' } },
   async run (parsed, shell) {
     const client = await clientOf(parsed, shell)
     await statusOf(client)
     let looks = 0
-    for await (const [event, data] of client.events('/v1/cluster')) {
+    for await (const [event, data] of client.events('/v1/cluster', DEADLINE)) {
       if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`)
       if (event !== 'look') continue
       const look = data as Look
-      if (++looks < MOST_LOOKS && look.members.some(isUnheard)) continue
+      if (++looks < MOST_LOOKS && look.members.some(member => isUnheard(member) || mayStandStill(member))) continue
       const { name, cluster, members, whole: { verdict, verdict: { level, title, reasons, help, story } } } = look
       if (parsed.flags.json === true) {
         shell.print(JSON.stringify({ cluster, seenBy: name, ...verdict, members: members.map(({ name, state, findings }) => ({ name, state, findings })) }))
@@ -38,6 +41,11 @@ export const check: Command = {
     shell.signal.throwIfAborted()
     return 1
   }
+}
+
+/** Its event loop was late in the last second: it takes some seconds to tell whether it is so again and again. */
+function mayStandStill ({ figures, findings }: Look['members'][number]): boolean {
+  return figures !== undefined && figures.delay > LATE && figures.uptime >= NEW_FOR && findings.every(({ level }) => level === 'note')
 }
 
 /** It is there, and has told nothing yet. */

@@ -53,9 +53,10 @@ class Client {
     await this.#request(method, path, CHANGE_TIMEOUT)
   }
 
-  /** What a stream of events tells, by the names of the events, until the member goes or the command is told to end. @throws CliError */
-  async * events (path: string): AsyncGenerator<[string, unknown]> {
-    const { body } = await this.#request('GET', path, Infinity)
+  /** What a stream of events tells, by the names of the events, until the member goes or the command is told to end. @param timeout - for all of it @throws CliError */
+  async * events (path: string, timeout = Infinity): AsyncGenerator<[string, unknown]> {
+    const signal = this.#signalFor(timeout)
+    const { body } = await this.#request('GET', path, timeout, signal)
     let text = ''
     const decoder = new TextDecoder()
     try {
@@ -69,13 +70,17 @@ class Client {
       }
     } catch (err) {
       if (this.#signal.aborted) return
+      if (signal.aborted) throw new CliError(`${this.url} cannot be reached: ${reasonOf(signal.reason, timeout)}`)
       throw new CliError(`${this.url} has gone: ${reasonOf(err, 0)}`, 1)
     }
     if (!this.#signal.aborted) throw new CliError(`${this.url} has closed the connection`, 1)
   }
 
-  async #request (method: string, path: string, timeout: number): Promise<Response> {
-    const signal = timeout === Infinity ? this.#signal : firstOf(this.#signal, AbortSignal.timeout(timeout))
+  #signalFor (timeout: number): AbortSignal {
+    return timeout === Infinity ? this.#signal : firstOf(this.#signal, AbortSignal.timeout(timeout))
+  }
+
+  async #request (method: string, path: string, timeout: number, signal = this.#signalFor(timeout)): Promise<Response> {
     let response
     try {
       response = await fetch(this.url + path, { method, signal, redirect: 'manual', headers: this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` } })

@@ -45,7 +45,9 @@ export const owner: Command = {
   flags: CLIENT_FLAGS,
   async run (parsed, shell) {
     const [group, key] = parsed.args as [string, string]
-    const found = await (await clientOf(parsed, shell)).get<Owned>(`/v1/${encodeURIComponent(group)}:owner?key=${encodeURIComponent(key)}`)
+    const client = await clientOf(parsed, shell)
+    await statusOf(client)
+    const found = await client.get<Owned>(`/v1/${encodeURIComponent(group)}:owner?key=${encodeURIComponent(key)}`)
     if (parsed.flags.json === true) return shell.print(JSON.stringify(found))
     const places = found.cachedAt.map(({ name, where }) => `${plain(name)} (${where})`).join(', ')
     shell.print([
@@ -64,7 +66,10 @@ export const remove: Command = {
   flags: CLIENT_FLAGS,
   async run (parsed, shell) {
     const [group, key] = parsed.args as [string, string]
-    await (await clientOf(parsed, shell)).change('DELETE', `/v1/${encodeURIComponent(group)}:key?key=${encodeURIComponent(key)}`)
+    const client = await clientOf(parsed, shell)
+    // another server may say yes to anything
+    await statusOf(client)
+    await client.change('DELETE', `/v1/${encodeURIComponent(group)}:key?key=${encodeURIComponent(key)}`)
     shell.print(parsed.flags.json === true ? JSON.stringify({ removed: true, group, key }) : `removed ${plain(key)} of ${plain(group)}`)
   }
 }

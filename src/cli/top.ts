@@ -35,7 +35,7 @@ export const top: Command = {
     const endKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
     try {
       for await (const [event, data] of client.events('/v1/cluster')) {
-        if (event === 'history') ({ gets, loads } = data as HistoryColumns)
+        if (event === 'history') [gets, loads] = [eachSecond(data as HistoryColumns, 'gets'), eachSecond(data as HistoryColumns, 'loads')]
         if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`, 1)
         if (event !== 'look') continue
         const look = data as Look
@@ -55,6 +55,12 @@ export const top: Command = {
       endKeys?.()
     }
   }
+}
+
+/** Of the time before somebody looked there is one sample for ten seconds. */
+function eachSecond (history: HistoryColumns, name: 'gets' | 'loads'): Curve {
+  const { at } = history
+  return history[name].flatMap((rate, i) => Array<number | null>(Math.min(MINUTES_10, Math.max(1, Math.round((Number(at[i]) - Number(at[i - 1] ?? at[i])) / 1_000)))).fill(rate))
 }
 
 function oldNews (look: Look): string[] {

@@ -40,7 +40,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 const PROBE_SHARE = 0.4
 
 /** The node that the member is in, and what was chosen for it. */
-export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay'> {
+export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
   components: GroupcacheComponents
   cluster: string
   /** What this process runs; undefined where the user named the cluster. */

@@ -7,7 +7,7 @@ import { SERVE } from '../tracing.js'
 import { nothingFound } from '../wire/found-values.js'
 import { Answers, servedBy } from '../peer/responder.js'
 import { Network } from '../peer/network.js'
-import { CATCH_UP, CLAIM, COPY, DAY, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, NOTHING_LEFT, PING, PROBE, REMOVE, SET, SETTLE, SET_IN_FORMAT, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
+import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, NOTHING_LEFT, PING, PROBE, REMOVE, SET, SETTLE, SET_IN_FORMAT, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
 import { Keeper } from './keeper.js'
 import { NameCheck } from './readiness.js'
 import { Replicator } from './replicator.js'
@@ -50,6 +50,8 @@ export interface RingCoreInit extends RosterInit {
   figures: (question: FiguresQuestion) => Figures
   /** A member that leaves tells its last day. */
   onDay?: ((day: Uint8Array) => void) | undefined
+  /** Somebody has said at another member that one which died is not coming back. */
+  onDismiss?: ((member: { name: string, id: string }) => void) | undefined
   network: Pick<NetworkInit, 'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'>
   makeOffers: MakeOffers
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
@@ -143,6 +145,10 @@ export class RingCore {
       .on(DAY, (peer, day) => {
         this.#checkMember(peer)
         this.#init.onDay?.(day)
+      })
+      .on(DISMISS, (peer, member) => {
+        this.#checkMember(peer)
+        this.#init.onDismiss?.(member)
       })
   }
 

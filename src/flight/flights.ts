@@ -22,6 +22,7 @@ export class Flights<T> implements Waiters {
   /** Taken off their keys because a tag was removed which their results may have. Kept if they have not, and nobody asked anew. */
   readonly #aside = new Map<string, Set<Flight<T>>>()
   readonly #waits: { add (ms: number): void } | undefined
+  onGivenUp: Waiters['onGivenUp']
 
   /** @param waits - told how long those took that have a {@link Flight.timedFrom} */
   constructor (clock: Clock, waits?: { add (ms: number): void }) {
@@ -137,7 +138,11 @@ export interface Listener<T> {
 }
 
 /** How many wait for the flights of a group, all of them together. */
-export interface Waiters { waiting: number }
+export interface Waiters {
+  waiting: number
+  /** Told when one of them leaves for its timeout or its signal. */
+  onGivenUp?: ((reason: Error) => void) | undefined
+}
 
 /** Runs until its promise settles, or, where it returns none, until it says {@link Flight.land} or {@link Flight.fail} itself. */
 export type Run<T> = (flight: Flight<T>) => Promise<T> | undefined
@@ -349,6 +354,7 @@ export class Flight<T> implements Abortable {
       if (isOver) return
       isOver = true
       left.reject(reason)
+      if (this.#outcome === undefined) this.#all.onGivenUp?.(reason)
       this.leave()
     }
     const onAbort = (): void => { leave(abortReason(signal)) }

@@ -165,6 +165,7 @@ export class Batch<V> implements Listener<Entry<V>> {
 
   /** Those that have no outcome yet fail; nobody waits for them any more. */
   abort (reason: Error): void {
+    if (!this.#isOver && this.#left > 0) this.#group.givenUp(reason, this.#left)
     this.#isOver = true
     for (const index of this.#waiting.splice(0)) {
       this.#underWay++

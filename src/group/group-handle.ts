@@ -222,6 +222,7 @@ export class GroupHandle<V> implements Group<V> {
       if (value === undefined) warnOfForgottenReturn(this.name, load)
       return value
     } catch (err) {
+      group.givenUp(err as Error)
       // whoever does not wait any more makes nothing, unless it has begun
       caller.abort(err as Error)
       throw err

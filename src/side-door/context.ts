@@ -31,7 +31,7 @@ export interface Door {
 }
 
 /** What today's member has beside its public face. */
-type Insider = Pick<GroupcacheService, 'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor'>
+type Insider = Pick<GroupcacheService, 'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning'>
 
 /** A cache that an application made up itself has none of it. */
 const OUTSIDER: Readonly<Insider> = {
@@ -39,7 +39,8 @@ const OUTSIDER: Readonly<Insider> = {
   wideRemovals: () => [],
   ownerOf: () => undefined,
   dismiss: () => {},
-  openDoor: () => {}
+  openDoor: () => {},
+  isRunning: false
 }
 
 export function insiderOf ({ settings: { cache } }: Pick<Door, 'settings'>): Insider {

@@ -18,6 +18,8 @@ type Guard = MiddlewareHandler<DoorEnv>
 const WRONG_TOKENS = 10
 /** Paths that show no data: health for probes, and the page, which asks for the token itself. */
 const OPEN_PATHS = ['/healthz', '/readyz', ...PAGE_PATHS]
+/** What alerts and dashboards link to. */
+const LINKED_PATHS = ['/', '/manual']
 /** The `CDN-Loop` that members of protocol 1.0 send to their origins. Today's says which group; see {@link OriginGroup.loopIdOf}. */
 const OLD_LOOP = /(^|[\s,])groupcache($|[\s,;])/i
 /** Requests that are POST only because of their length, and change nothing. */
@@ -64,7 +66,7 @@ function sameSite ({ groups }: SideDoorSettings): Guard {
     const site = c.req.header('sec-fetch-site')
     // a proxy in front may name another host than the page's; a browser on http does not say more than the origin
     const isForeign = site === undefined ? origin !== undefined && hostIn(origin) !== c.env.incoming.headers.host?.toLowerCase() : site !== 'same-origin' && site !== 'none'
-    if (isForeign && c.req.path !== '/' && !isOfOrigin(c)) throw new Refusal(403, 'CrossSite', 'a page of another site asked')
+    if (isForeign && !LINKED_PATHS.includes(c.req.path) && !isOfOrigin(c)) throw new Refusal(403, 'CrossSite', 'a page of another site asked')
     await next()
   }
 }

@@ -34,6 +34,8 @@ export class History {
 
   /** Takes in what a member has noted. @param now - as Date.now() */
   learn (id: string, figures: Figures, now: number): void {
+    // one that was given up, and is back
+    if (this.#curves.has(id)) return
     const curve: Curve = Array<number | null>(STEPS).fill(null)
     this.#curves.set(id, curve)
     const notes: Array<Totals & { ago: number, cached: number, waits: WaitCounts }> = [...figures.past.map(({ unreached, ...note }) => ({ ...note, peerErrors: unreached })), { ...totalOf(figures), ago: 0, cached: figures.process.cached, waits: figures.waits }]

@@ -17,6 +17,7 @@ import { Watch } from './watch.js'
 import { operate, deleteValue, getValue, placeInPath, putValue, sendToOrigin } from './values.js'
 import { askOrigin } from './origin.js'
 import { turnsOf } from './relay.js'
+import { MAX_NAME_BYTES } from '../constants.js'
 import { DuplicateGroupError } from '../errors.js'
 import type { MiddlewareHandler } from 'hono'
 import type { SideDoorOptions, SideDoorSettings } from './options.js'
@@ -158,7 +159,7 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
 
   servePage(app)
   app.get('/healthz', c => c.json({ status: 'ok' }))
-  app.get('/readyz', c => settings.cache.multiaddrs.length > 0 ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops'))
+  app.get('/readyz', c => settings.cache.multiaddrs.length > 0 || insiderOf(door).isRunning ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops'))
   app.get('/metrics', async c => {
     if (settings.metrics === undefined) return refuse(c, 404, 'NoMetrics', 'this side door was given no metrics')
     return c.body(await settings.metrics(), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
@@ -172,7 +173,7 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
   app.get('/v1/members', c => c.json({ members: board.members() }))
   app.delete('/v1/members', c => {
     const [name = '', id = ''] = ['name', 'id'].map(field => c.req.query(field))
-    if (name === '') throw new InvalidParametersError('query: expected name=… and id=… of a member that died')
+    if (name === '' || [name, id].some(text => Buffer.byteLength(text) > MAX_NAME_BYTES)) throw new InvalidParametersError(`query: expected name=… and id=… of a member that died, each of at most ${MAX_NAME_BYTES} bytes`)
     insiderOf(door).dismiss({ name, id })
     return c.body(null, 204)
   })

@@ -504,6 +504,17 @@ export const DAY: Message<Uint8Array, void> = {
   cost: () => 100
 }
 
+/** Tells a member that one which died is not coming back; see metrics/member-events.ts. */
+export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
+  name: 'dismiss',
+  type: 30,
+  minor: 2,
+  write: (fields, { name, id }) => { fields.shortText(name).shortText(id) },
+  read: fields => ({ name: fields.shortText(), id: fields.shortText() }),
+  answer: DONE,
+  rate: 'questions'
+}
+
 /** A longer absence travels as this one: the answer is "everything" anyway. */
 const MAX_ELAPSED = 0xffffffff
 

@@ -246,6 +246,8 @@ describe('the safety of the side door', () => {
     expect(await clear({ origin: 'http://evil.example' })).to.equal(403)
     expect(await clear({ origin: 'null' })).to.equal(403)
     expect(await clear({ 'sec-fetch-site': 'cross-site' })).to.equal(403)
+    // alerts link to the manual
+    for (const [path, status] of [['/manual', 200], ['/v1/status', 403]] as const) expect((await raw(door.url, path, { headers: { 'sec-fetch-site': 'cross-site' } })).status, path).to.equal(status)
     expect(await clear({ origin: door.url, 'sec-fetch-site': 'same-origin' })).to.equal(204)
   })
 

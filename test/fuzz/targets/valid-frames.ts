@@ -104,6 +104,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
   KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },
   DAY: { question: random => random.bytes(40), answer: () => undefined },
+  DISMISS: { question: random => ({ name: random.text(8), id: random.text(8) }), answer: () => undefined },
   GIVE: { question: someCopies, answer: copied },
   COPY: { question: someCopies, answer: copied },
   FIGURES: {

@@ -35,6 +35,12 @@ describe('the history of a cluster', () => {
     expect(history.curves()['c']?.filter(rate => rate !== null).every(rate => Math.abs(rate - 10) < 0.1)).to.equal(true)
   })
 
+  it('counts the past of a member once, though it was given up and is back', () => {
+    const history = new History()
+    for (let i = 0; i < 2; i++) history.learn('a', told(60_000, { past: [{ ago: 600_000, gets: 0 }] }), Date.now())
+    expect(history.columns().gets[10]).to.equal(100)
+  })
+
   it('has what each second brought, and how long callers waited', () => {
     const history = new History()
     const [tenth, slow] = [10, 40]
