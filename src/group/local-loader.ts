@@ -54,7 +54,7 @@ const QUIET_ROUNDS = 2
 /** Milliseconds for which keys are gathered while others come; and rounds, where the process is so busy that these take longer. There some key comes in nearly each: those of one list have come after so many milliseconds. */
 const MOST_GATHERING = 5
 const MOST_ROUNDS = 50
-const LONGEST_GATHERING = 150
+export const LONGEST_GATHERING = 150
 /** Milliseconds that the first keys wait for those of the same moment of which a former owner is asked first. One that is well answers in a few, and on a busy machine in some hundred. */
 const MOST_EXPECTING = TAKE_OVER_TIMEOUT
 

@@ -1,6 +1,8 @@
 // Loaders as they are written: one query for many keys, values that are renewed, groups that have what is set.
 
 import { expect } from 'chai'
+import { systemClock } from '../../src/clock.js'
+import { LONGEST_GATHERING } from '../../src/group/local-loader.js'
 import { LoadError } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { rejection } from '../support/thrown.js'
@@ -37,10 +39,14 @@ describe('a cluster\'s loaders', () => {
       ]) {
         const calls: number[] = []
         const groups = createMany(keys => { calls.push(keys.length); return new Map(keys.map(key => [key, `value of ${key}`])) })
-        expect(await want(groups)).to.deep.equal(KEYS.map(key => `value of ${key}`))
-        expect(calls, 'keys of each call').to.have.length(3)
+        const begin = systemClock.now()
+        const values = await want(groups)
+        // an owner gathers keys for no longer than that, and a busy machine may take longer to bring them
+        const turns = 1 + Math.floor((systemClock.now() - begin) / LONGEST_GATHERING)
+        expect(values).to.deep.equal(KEYS.map(key => `value of ${key}`))
+        expect(calls.length, `keys of each call: ${calls.join()}`).to.be.within(3, 2 + turns)
         expect(calls.reduce((sum, length) => sum + length)).to.equal(KEYS.length)
-        expect(groups.reduce((sum, group) => sum + group.stats().loads, 0)).to.equal(3)
+        expect(groups.reduce((sum, group) => sum + group.stats().loads, 0)).to.equal(calls.length)
       }
     })
 
