@@ -9,6 +9,7 @@
 import { Packr } from 'msgpackr'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { MAX_VALUE_BYTES } from '../constants.js'
+import { release } from '../tables/release.js'
 
 /** What opens a file: made of the secret, with the public id by which it is known. */
 export interface FolderKey {
@@ -139,18 +140,24 @@ export class SealedWriter {
   }
 }
 
-/** Reads the records of a file, a few at a time. @throws UnusableFileError */
+/** Reads the records of a file, a few at a time. Bytes in them are gone when the next ones are asked for. @throws UnusableFileError */
 export async function * readSealed (storage: Storage, path: string, keys: readonly FolderKey[]): AsyncGenerator<unknown[]> {
   const bytes = new Incoming(storage.read(path))
   try {
     const seal = openerOf(await bytes.line(), keys)
     const records = new Records()
+    /** Left to V8, the parts of a gigabyte would have it collect all of its heap some thirty times more, while gets wait. */
+    const parts: Uint8Array[] = []
     for (let isLast = false; !isLast;) {
       const head = Buffer.from(await bytes.take(4)).readUInt32BE()
       isLast = head >= LAST
       const length = isLast ? head - LAST : head
       if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
-      const found = records.add(seal.open(await bytes.take(length), isLast))
+      const part = seal.open(await bytes.take(length), isLast)
+      const found = records.add(part)
+      // a record that began in earlier parts has been copied by now
+      if (found.length > 0) for (const spent of parts.splice(0)) release(spent)
+      parts.push(part)
       for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) yield found.slice(i, i + RECORDS_AT_ONCE).map((record): unknown => packr.unpack(record))
     }
   } finally {

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { deserialize, serialize } from 'node:v8'
 import { readSealed, SealedWriter } from '../../../src/folder/sealed-file.js'
 import { MemoryStorage } from '../../support/memory-storage.js'
 import { rejection } from '../../support/thrown.js'
@@ -17,7 +18,7 @@ async function write (records: unknown[], key?: FolderKey): Promise<MemoryStorag
 
 async function read (storage: MemoryStorage, keys: FolderKey[] = []): Promise<unknown[]> {
   const found: unknown[] = []
-  for await (const records of readSealed(storage, 'file', keys)) found.push(...records)
+  for await (const records of readSealed(storage, 'file', keys)) found.push(...deserialize(serialize(records)) as unknown[])
   return found
 }
 
@@ -33,6 +34,16 @@ describe('a file of values', () => {
       const records = [Buffer.alloc(256 * 1024 - short - 5), 'one', 'two', Buffer.alloc(256 * 1024), 'last']
       expect(await read(await write(records)), `${short} bytes less`).to.deep.equal(records)
     }
+  })
+
+  it('gives the memory of a part back when its records are read', async () => {
+    const lengths: number[] = []
+    let first: Uint8Array | undefined
+    for await (const records of readSealed(await write(Array.from({ length: 6 }, () => Buffer.alloc(100_000))), 'file', [])) {
+      first ??= records[0] as Uint8Array
+      lengths.push(first.length)
+    }
+    expect([lengths[0], lengths.at(-1)]).to.deep.equal([100_000, 0])
   })
 
   it('is opened by any of the secrets, and shows no text without one', async () => {
