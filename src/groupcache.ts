@@ -153,7 +153,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       onMember: (kind, member) => {
         this.#metrics?.event(kind)
         this.#kept?.onMember(member.peerId.toString(), kind)
-        const before = this.#figures.events.note(kind, { name: member.name, id: member.peerId.toString(), weight: member.weight })
+        const before = this.#figures.events.note(kind, { name: member.name, id: member.peerId.toString() })
         // one that stops itself sees others off that stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })

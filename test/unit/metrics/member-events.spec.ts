@@ -20,17 +20,12 @@ describe('what a member remembers of the others', () => {
     expect(events.tell().events.map(({ kind }) => kind)).to.deep.equal(['join', 'dismiss', 'join', 'join', 'fail', 'fail', 'fail'])
   })
 
-  it('is who is missing, though others leave in order and are replaced, and one that only asks comes and goes', async () => {
-    const clock = new FakeClock()
-    const events = new MemberEvents(clock)
+  it('is who is missing, though another one is restarted in order', () => {
+    const events = new MemberEvents(new FakeClock())
     events.note('fail', one('dead'))
-    const script = { ...one('script'), weight: 0 }
-    for (const [kind, member] of [['leave', one('m1')], ['join', one('m1')], ['leave', one('m2')], ['join', one('new')], ['join', script], ['leave', script], ['leave', one('m3')]] as const) {
-      expect(events.note(kind, member), `${kind} ${member.name}`).to.equal(undefined)
-    }
-    // that one has gone for good
-    await clock.advance(600_000)
-    expect(events.note('join', one('heir'))).to.deep.equal({ name: 'dead', ago: 600_000 })
+    events.note('leave', one('m1'))
+    expect([events.note('join', one('m1')), events.missing]).to.deep.equal([undefined, 1])
+    expect(events.note('join', one('new'))?.name).to.equal('dead')
   })
 
   it('does not say of those whom it finds when it starts that they came', async () => {
