@@ -7,6 +7,8 @@ const SPAN = 10_000
 const LEAST_SPAN = 5_000
 /** A load may take so many times as long as most before it is missed. */
 const PATIENCE = 3
+/** Milliseconds for which no load is overdue, however quick most are. */
+const LEAST_PATIENCE = 100
 /** How much a load counts in what is said of how long most take. */
 const NEWS = 0.1
 /** Different keys that failed, beyond which nobody counts. */
@@ -48,6 +50,11 @@ export class Outage {
   /** Milliseconds for which loads have brought no value. */
   waitingFor (now: number): number {
     return this.#waitingSince === undefined ? 0 : now - this.#waitingSince
+  }
+
+  /** Whether loads run, and for longer than most take none has brought a value or failed. */
+  isStuck (now: number): boolean {
+    return this.running > 0 && this.#failed.size === 0 && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
   }
 
   /** Values that would have come meanwhile. */

@@ -48,6 +48,9 @@ describe('who asks whether the cache is well', () => {
     it(`hears of callers ${whose}`, async () => {
       const [node] = await testNodes(1) as [StandaloneGroupcache]
       const group = whose.includes('getOrSet') ? node.group<string>('users') as Group<string> : node.group<string>('users', { load: hang })
+      const patient = whose.includes('getOrSet') ? group.getOrSet('0', hang) : group.get('0')
+      patient.catch(() => {})
+      await until(async () => ((await figuresOf(node)).groups[0]?.unanswered ?? 0) > 100, { what: 'a load hangs' })
       await Promise.allSettled(ask(group, ['1', '2', '3', '4', '5', '6']))
       const [figures] = (await figuresOf(node)).groups
       expect(figures?.failedGets).to.equal(6)
@@ -55,6 +58,16 @@ describe('who asks whether the cache is well', () => {
       expect(figures && loaderTrouble({ ...figures, members: 1 }, true)).to.equal('failing')
     })
   }
+
+  it('does not blame the loader for callers who have waited for a silent member', async () => {
+    const cluster = await testCluster(2)
+    const [group] = cluster.group<string>('users', { load: key => key }) as [Group<string>]
+    const key = cluster.keyOwnedBy(1)
+    await group.get(cluster.keyOwnedBy(1, 1))
+    cluster.partition([[0], [1]], { kind: 'silent' })
+    expect(await rejection(group.get(key, { timeout: 5 }))).to.include({ name: 'TimeoutError' })
+    expect((await figuresOf(cluster.nodes[0] as StandaloneGroupcache)).groups[0]).to.include({ failedGets: 1, failedAgo: 0 })
+  })
 
   it('does not hear of callers who have left for a reason of their own', async () => {
     const [node] = await testNodes(1) as [StandaloneGroupcache]
