@@ -45,6 +45,12 @@ const MIN_DURATION = 20
 /** A member is not to be dead sooner: one that was frozen for MAX_STANDSTILL asks what it missed, and needs a moment to know that it was. */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
+function zoneOf (zone: unknown): string | undefined {
+  const { GROUPCACHE_ZONE = '' } = process.env
+  if (zone !== undefined) return nameOption('zone', zone)
+  return GROUPCACHE_ZONE === '' ? undefined : nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE)
+}
+
 /** @throws InvalidParametersError naming the option, what was expected and what came */
 export function settingsOf (init: GroupcacheInit): Settings {
   const known = optionsObject<GroupcacheInit>('options', init, INIT_OPTIONS)
@@ -56,7 +62,7 @@ export function settingsOf (init: GroupcacheInit): Settings {
     isNamed: known.cluster !== undefined,
     name: known.name === undefined ? undefined : nameOption('name', known.name),
     weight: weightOption(known.weight),
-    zone: known.zone === undefined ? undefined : nameOption('zone', known.zone),
+    zone: zoneOf(known.zone),
     store,
     discovery: discoveryOf(known.discovery),
     membership: membershipOf(known.membership),

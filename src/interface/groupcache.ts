@@ -122,7 +122,7 @@ export interface GroupcacheInit {
    * What this node shares with others that may fail together, beside their machine: a data centre, a rack, a cloud's availability zone such as 'eu-1a'. Of groups with
    * `copies: 2` the second copy of a value goes to another zone, if there is one, else to another machine, if there is one.
    *
-   * @default none: machines alone count, and nodes know by themselves which of them share one
+   * @default the environment's GROUPCACHE_ZONE. Without either, machines alone count, and nodes know by themselves which of them share one
    */
   zone?: string | undefined
   /**

@@ -20,15 +20,21 @@ export function placement (ring: Pick<HashRing, 'owners' | 'get' | 'nearest'>, k
   if (owner === undefined || successor === undefined) return line.slice(joined)
   const here = ring.get(owner)
   const next = ring.get(successor)
-  if (here?.machine === undefined || next?.machine === undefined || isInOtherZone(next, here)) return [owner, successor]
+  if (here?.machine === undefined || next?.machine === undefined || isFarAway(next, here)) return [owner, successor]
   const before = line.slice(0, joined)
   const nearest = (fits: (peer: RingPeer, here: RingPeer) => boolean): string | undefined => ring.nearest(hash, peer => fits(peer, here) && !before.includes(peer.id))
-  const elsewhere = (here.zone === undefined ? undefined : nearest(isInOtherZone)) ?? (isOnOtherMachine(next, here) ? successor : nearest(isOnOtherMachine))
+  const byZone = (fits: typeof isFarAway): string | undefined => here.zone === undefined ? undefined : nearest(fits)
+  // people try zones out on one machine. Where there is another machine, that is safer
+  const elsewhere = byZone(isFarAway) ?? (isOnOtherMachine(next, here) ? successor : nearest(isOnOtherMachine)) ?? byZone(isInOtherZone)
   return [owner, elsewhere ?? successor]
 }
 
+function isFarAway (peer: RingPeer, here: RingPeer): boolean {
+  return isOnOtherMachine(peer, here) && isInOtherZone(peer, here)
+}
+
 function isInOtherZone (peer: RingPeer, here: RingPeer): boolean {
-  return isOnOtherMachine(peer, here) && peer.zone !== undefined && here.zone !== undefined && peer.zone !== here.zone
+  return peer.zone !== undefined && here.zone !== undefined && peer.zone !== here.zone
 }
 
 function isOnOtherMachine (peer: RingPeer, here: RingPeer): boolean {

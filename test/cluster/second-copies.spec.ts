@@ -1,7 +1,9 @@
 // Second copies between real members: what one of them had that is killed is still there.
 
 import { expect } from 'chai'
+import { bootstrap } from '../../src/index.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
+import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.js'
 import { thrownBy } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions } from '../../src/index.js'
@@ -15,6 +17,7 @@ describe('with copies: 2', () => {
   let loaded: string[]
 
   afterEach(stopClusters)
+  afterEach(stopNodes)
 
   async function start (options: GroupOptions<string>, members = 3): Promise<void> {
     loaded = []
@@ -32,6 +35,20 @@ describe('with copies: 2', () => {
     const sum = (name: 'items' | 'secondItems'): number => cluster.live.reduce((sum, i) => sum + (groups[i]?.stats()[name] ?? 0), 0)
     await until(() => sum('secondItems') === KEYS.length && sum('items') === KEYS.length, { what: 'a second copy of each value' })
   }
+
+  it('a zone has its second copies in another one, whether an option or the environment names it', async () => {
+    process.env.GROUPCACHE_ZONE = 'here'
+    const nodes = await startCluster(2).finally(() => { delete process.env.GROUPCACHE_ZONE })
+    nodes.push(await startNode({ name: 'far', zone: 'there', discovery: [bootstrap(nodes.map(addressOf))] }))
+    await Promise.all(nodes.map(node => node.ready({ members: 3 })))
+    loaded = []
+    const [first, second, far] = nodes.map(node => node.group<string>('g', { copies: 2, hot: false, load })) as [Group<string>, Group<string>, Group<string>]
+    await until(async () => {
+      await first.getMany(KEYS)
+      return far.stats().items + far.stats().secondItems === KEYS.length && first.stats().secondItems + second.stats().secondItems === far.stats().items
+    }, { what: 'each value in both zones' })
+    expect(far.stats().secondItems).to.equal(first.stats().items + second.stats().items)
+  })
 
   it('a member that is killed takes nothing with it: no value is loaded again, nor is one that was set lost', async () => {
     await start({ load })

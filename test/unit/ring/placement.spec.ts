@@ -34,9 +34,9 @@ describe('the second copy of a value', () => {
     for (const [owner, second] of pairs(ringOf('a/1', 'a/1', 'a/2', 'a/3'))) expect(second.machine).to.not.equal(owner.machine)
     const alone = ringOf('a/1', 'a/1', 'a/1')
     expect(seconds(alone)).to.deep.equal(successors(alone))
-    // one machine, whatever its processes say of the zone
-    const confused = ringOf('a/1', 'b/1', 'c/1')
-    expect(seconds(confused)).to.deep.equal(successors(confused))
+    for (const [owner, second] of pairs(ringOf('a/1', 'a/1', 'b/1'))) expect(second.zone).to.not.equal(owner.zone)
+    // one machine dies whole, whatever its processes say of the zone
+    for (const [owner, second] of pairs(ringOf('a/1', 'b/1', 'a/2'))) expect(second.machine).to.not.equal(owner.machine)
   })
 
   it('leaves the owner as it is, and is nobody on a ring of one', () => {
