@@ -31,6 +31,7 @@ import { outside } from './outside.js'
 import { settingsOf } from './settings.js'
 import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption } from './validation.js'
 import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfRefusal, warnOfTakenName } from './warnings.js'
+import { folderKeysOf } from './security/cluster-security.js'
 import { DAY, DISMISS, FIGURES } from './wire/messages.js'
 import type { KeptValues } from './folder/kept-values.js'
 import type { FolderKey } from './folder/sealed-file.js'
@@ -94,8 +95,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #search = new Search(systemClock, () => { this.#readiness.recheck() })
   readonly #life = new Life({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
 
-  /** Does no I/O. @param mayJoin - see RosterInit @param folderKeys - open what was kept in `folder`; the first seals it @throws InvalidParametersError when an option is wrong */
-  constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean, folderKeys: readonly FolderKey[] = []) {
+  /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
+  constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean) {
     super()
     const settings = settingsOf(init)
     this.#components = components
@@ -174,7 +175,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
       }
     })
-    if (settings.folder !== undefined) this.#kept = this.#keep(settings.folder, application, folderKeys, log)
+    if (settings.folder !== undefined) this.#kept = this.#keep(settings.folder, application, folderKeysOf(components.upgrader), log)
     const { admission } = this.#cluster
     this.#sources = new Sources({
       discovery: settings.discovery,

@@ -28,7 +28,6 @@ import { listenByDefault, parseAddress } from './peer/addresses.js'
 import { warnOfOpenDoor } from './warnings.js'
 import { isForRequests } from './wire/frames.js'
 import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
-import type { FolderKey } from './folder/sealed-file.js'
 import type { Settings } from './settings.js'
 import type { GossipSubComponents, GossipsubOpts } from '@libp2p/gossipsub'
 import type { IdentifyComponents } from '@libp2p/identify'
@@ -107,7 +106,7 @@ export interface StandaloneInit extends NodeOptions {
 export async function buildStandalone ({ init, addresses, transport, privateKey, metrics, secret, allow }: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
   const introductions = new Introductions()
-  const { connectionEncrypters, connectionGater, mayJoin, folderKeys } = await secureCluster({ cluster: settings.cluster, secret, allow }, introductions)
+  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow }, introductions)
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
     start: false,
@@ -133,7 +132,7 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
       pubsub: (components: GossipSubComponents) => spareCopies(gossipsub(gossipsubSettingsOf(settings))(components), components.connectionManager),
       groupcache: (components: GroupcacheComponents) => {
         tellPublicAddresses(components.addressManager)
-        cache = new StandaloneService(components, init, mayJoin, introductions, folderKeys)
+        cache = new StandaloneService(components, init, mayJoin, introductions)
         return cache.service
       }
     }
@@ -176,8 +175,8 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   readonly #hold: EventLoopHold
   #lastTurn = Promise.resolve()
 
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, folderKeys?: readonly FolderKey[]) {
-    super(components, init, mayJoin, folderKeys)
+  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions) {
+    super(components, init, mayJoin)
     this.#parts = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
     const { peerStore, connectionManager, logger } = components

@@ -6,7 +6,7 @@ import { pause, untilNextRound, within } from '../clock.js'
 import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../constants.js'
 import { messageOf } from '../errors.js'
 import { Company } from './company.js'
-import { elapsedSince, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
+import { elapsedSince, isTimeLost, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
@@ -45,8 +45,8 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
-  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. */
-  take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => void
+  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group cannot read them */
+  take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => boolean
   /** By clocks that go on while nobody runs. */
   moment: () => Moment
   clock: Clock
@@ -74,6 +74,8 @@ export class KeptValues {
   readonly #reading = new Set<Promise<void>>()
   readonly #company: Company
   #isOver = false
+  /** Of files that cannot be read one warning tells: mostly all have the same fault. */
+  #hasFailedToRead = false
 
   constructor (init: KeptValuesInit) {
     this.#init = init
@@ -82,7 +84,7 @@ export class KeptValues {
 
   /** Leaves a mark that this process lives. To be called before it answers anybody. Never rejects. */
   async begin (): Promise<void> {
-    this.#isOver = false
+    this.#isOver = this.#hasFailedToRead = false
     this.#estate = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
     this.#company.begin()
@@ -160,7 +162,10 @@ export class KeptValues {
     const { lives, removed } = await this.#estate ?? NOTHING
     for (const life of lives) {
       if (this.#isOver || !groups.has(group)) return
-      await this.#orWarn(`takes nothing up of group ${JSON.stringify(group)}`, async () => { await this.#read(life, group, removed) })
+      await this.#read(life, group, removed).catch((err: unknown) => {
+        if (!this.#hasFailedToRead) this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
+        this.#hasFailedToRead = true
+      })
     }
   }
 
@@ -170,6 +175,7 @@ export class KeptValues {
     const heard = new Set(life.removals.map(({ ticket }) => ticket))
     // a ttl goes on while the file is written, while nobody runs, and while the file is read
     const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
+    const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_VALUE : 0
     let format: string | undefined
     for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
       format ??= records.shift() as string
@@ -178,8 +184,8 @@ export class KeptValues {
       const elapsed = clock.now() - writtenAt
       const values = (records as Array<[string, Uint8Array, number, number, string[]]>)
         .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
-        .filter(value => value.ttl > 0 && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-      if (mayTake && values.length > 0) take(group, format, values, { heard, since: this.#since.now })
+        .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
+      if (mayTake && values.length > 0 && !take(group, format, values, { heard, since: this.#since.now })) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
       await untilNextRound(clock)
     }
   }

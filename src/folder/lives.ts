@@ -59,6 +59,11 @@ export function elapsedSince (then: Moment, now: Moment): number {
   return Math.max(running, now.time - then.time)
 }
 
+/** Whether neither clock tells how much time has passed since then: the machine was started anew, and its clock set back. */
+export function isTimeLost (then: Moment, now: Moment): boolean {
+  return now.uptime < then.uptime && now.time - then.time < now.uptime - DRIFT
+}
+
 /** Between the ends of two processes that lived at the same time; undefined = their clocks disagree, as those of two machines may. */
 function between (first: Moment, second: Moment): number | undefined {
   const running = second.uptime - first.uptime

@@ -30,7 +30,10 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
     take: (group, format, values, { heard, since }) => {
       const { takeOverCheck } = coherence
       const isCurrent = ({ key, tags }: SentValue): boolean => takeOverCheck.remembersAll(group, key, tags, since) && takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
-      for (const value of values) if (isCurrent(value)) groups.get(group)?.takeOver(value, format)
+      const server = groups.get(group)
+      const refused = values.filter(value => isCurrent(value) && server?.takeOver(value, format) === false)
+      // a codec without a format is known by what it can decode
+      return refused.length === 0 || (format !== '' && format === server?.format)
     }
   })
 }

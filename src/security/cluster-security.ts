@@ -14,7 +14,7 @@ import { LeakyCount, putLast } from '../limits.js'
 import { limitHandshake } from '../libp2p/early-limits.js'
 import type { FolderKey } from '../folder/sealed-file.js'
 import type { Secret } from '../interface/groupcache.js'
-import type { ConnectionEncrypter, ConnectionGater, MessageStream, PeerId, SecureConnectionOptions, SecuredConnection, Logger, MultiaddrConnection } from '@libp2p/interface'
+import type { ConnectionEncrypter, ConnectionGater, MessageStream, PeerId, SecureConnectionOptions, SecuredConnection, Logger, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import type { Introductions } from '../libp2p/introductions.js'
 import type { NoiseComponents, NoiseInit } from '@libp2p/noise'
 import type { Clock } from '../clock.js'
@@ -36,6 +36,13 @@ export interface ClusterSecurity {
   connectionGater: ConnectionGater
 }
 
+const folderKeys = new WeakMap<ConnectionEncrypter, FolderKey>()
+
+/** The keys that open a node's folder: one for each secret that its connections have. The first seals it. */
+export function folderKeysOf (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): FolderKey[] {
+  return [...upgrader.getConnectionEncrypters().values()].flatMap(encrypter => folderKeys.get(encrypter) ?? [])
+}
+
 /** See index.ts. */
 export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<ClusterSecurity> {
   const { connectionEncrypters, connectionGater } = await secureCluster(init)
@@ -43,7 +50,7 @@ export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<
 }
 
 /** As {@link clusterSecurity}, and whether a peer may be a member at all. @param introductions - of a node that makes them */
-export async function secureCluster (init: ClusterSecurityInit, introductions?: Introductions): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean, folderKeys: readonly FolderKey[] }> {
+export async function secureCluster (init: ClusterSecurityInit, introductions?: Introductions): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
   const known = optionsObject<ClusterSecurityInit>('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
   const secrets = secretsOption(known.secret)
@@ -56,13 +63,15 @@ export async function secureCluster (init: ClusterSecurityInit, introductions?: 
     ? [noise(noiseOptions)]
     : keys.map(key => (components: NoiseComponents) => new KeyedNoise(components, key, noiseOptions))
   return {
-    connectionEncrypters: encrypters.map(encrypter => components => {
+    connectionEncrypters: encrypters.map((encrypter, i) => components => {
       gate.log ??= components.logger.forComponent('groupcache:security')
-      return new LeanEncrypter(encrypter(components), introductions)
+      const made = new LeanEncrypter(encrypter(components), introductions)
+      const key = keys[i]
+      if (key !== undefined) folderKeys.set(made, { id: key.id, material: key.prologue })
+      return made
     }),
     connectionGater: gate.connectionGater,
-    mayJoin: id => gate.allows(id),
-    folderKeys: keys.map(({ id, prologue }) => ({ id, material: prologue }))
+    mayJoin: id => gate.allows(id)
   }
 }
 

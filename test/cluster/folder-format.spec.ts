@@ -1,14 +1,21 @@
 // What users have stored opens in every later release. The folders in test/vectors/ were written by the first release of their format, and are never written again:
 // a new format gets a new folder beside them.
 
+import { gossipsub } from '@libp2p/gossipsub'
+import { identify } from '@libp2p/identify'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
+import { createLibp2p } from 'libp2p'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bytes, json } from '../../src/index.js'
+import { bytes, clusterSecurity, gossipsubSettings, groupcache, json } from '../../src/index.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
+import { warningsOf } from '../support/warnings.js'
+import type { GroupOptions, GroupcacheOptions } from '../../src/index.js'
 
 const SECRET = 'the secret of a test vector'
 const WRITTEN_BY = Date.UTC(2026, 11, 25, 22, 30)
@@ -52,6 +59,44 @@ describe('a folder of format 1', () => {
       expect(await kinds.getMany(['tagged', 'timed'])).to.deep.equal([undefined, 'timed'])
     })
   }
+
+  const unusable: Record<string, [name: string, options: GroupcacheOptions, GroupOptions<unknown>, RegExp]> = {
+    'another codec': ['folder-1', {}, { codec: bytes() }, /cannot take up all values of group .*: they were written by another codec, whose format is/],
+    'another secret': ['folder-1-secret', { secret: 'not the secret of a test vector' }, {}, /takes up no values: it was written with another secret/]
+  }
+  for (const [what, [name, options, ofGroups, expected]] of Object.entries(unusable)) {
+    it(`begins empty with ${what}, and warns once`, async () => {
+      await copy(name)
+      const warnings = await warningsOf('GROUPCACHE_FOLDER', async () => {
+        const node = await startNode({ cluster: 'vector', folder, handOver: { timeout: 60_000 }, ...options })
+        const groups = ['kinds', 'in/JSON'].map(group => node.group(group, ofGroups))
+        await node.ready({ members: 1 })
+        expect(groups.map(group => group.stats().items)).to.deep.equal([0, 0])
+        // it waits for what is being read
+        await node.stop()
+      })
+      expect(warnings).to.have.length(1)
+      expect(warnings[0]).to.match(expected)
+    })
+  }
+
+  it('is opened by the secret of an application\'s own libp2p node', async () => {
+    await copy('folder-1-secret')
+    const node = await createLibp2p({
+      ...await clusterSecurity({ cluster: 'vector', secret: SECRET }),
+      addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+      transports: [tcp()],
+      streamMuxers: [yamux()],
+      services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ cluster: 'vector', folder, discovery: [] }) }
+    })
+    try {
+      const kinds = node.services.cache.group('kinds')
+      await until(() => kinds.stats().items === Object.keys(KINDS).length, { what: 'all values are taken up' })
+      expect(await kinds.get('tagged')).to.equal('tagged')
+    } finally {
+      await node.stop()
+    }
+  })
 
   it('keeps its values through a process that stops at once', async () => {
     await copy('folder-1')

@@ -20,6 +20,9 @@ class Machine {
   readonly alive = new Set<string>()
   readonly warnings: string[] = []
   #count = 0
+  bootedAt = 0
+  /** Milliseconds by which its clock was. */
+  setBack = 0
   /** Removals that each living member tells of; false = it does not remember them all. */
   readonly tells = new Map<string, boolean>()
   /** Runs while one of them tells. */
@@ -37,6 +40,7 @@ class Process {
   readonly values: Map<string, string>
   readonly kept: KeptValues
   readonly self: string
+  heldSince: number | undefined
   readonly #machine: Machine
 
   constructor (machine: Machine, self: string, values: Record<string, string>, removals: Announced[], isOwn: (key: string) => boolean) {
@@ -63,15 +67,18 @@ class Process {
         await machine.meanwhile(id, elapsed)
         return tells.get(id) !== false
       },
-      holdSince: () => {},
+      holdSince: elapsed => { this.heldSince = elapsed },
       removals: () => ({ removals, completeFor: Infinity }),
       isOwn,
       mayTake: async () => {
         await machine.beforeTaking()
         return true
       },
-      take: (_group, _format, values) => { for (const { key, bytes } of values) this.values.set(key, Buffer.from(bytes).toString()) },
-      moment: () => ({ time: now(), uptime: now() }),
+      take: (_group, _format, values) => {
+        for (const { key, bytes } of values) this.values.set(key, Buffer.from(bytes).toString())
+        return true
+      },
+      moment: () => ({ time: now() - machine.setBack, uptime: now() - machine.bootedAt }),
       clock,
       warn: message => { warnings.push(message) }
     })
@@ -121,11 +128,26 @@ describe('values in a folder', () => {
     expect((await machine.start({}, { self }).run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
+  it('have members that come later tell what they removed since the values were left', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    await machine.clock.advance(HOUR)
+    expect((await machine.start().run()).heldSince).to.equal(HOUR)
+  })
+
   it('are gone when their ttl has ended while nobody ran', async () => {
     await (await machine.start({ short: '1', long: '2' }).run()).stop()
     await machine.clock.advance(2 * HOUR)
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['long'])
   })
+
+  for (const [setBack, expected] of [[0, ['short', 'long']], [3 * HOUR, ['long']]] as const) {
+    it(`${setBack === 0 ? 'keep their ttl' : 'are gone if they have a ttl, for nobody knows their age,'} after a reboot with a clock set back by ${setBack} ms`, async () => {
+      await (await machine.start({ short: '1', long: '2' }).run(HOUR)).stop()
+      await machine.clock.advance(HOUR / 2)
+      Object.assign(machine, { setBack, bootedAt: machine.clock.now() })
+      expect([...(await machine.start().run()).values.keys()]).to.deep.equal(expected)
+    })
+  }
 
   it('are gone when their ttl has ended while they were written', async () => {
     const process = await machine.start({ short: '1', long: '2' }).run()
@@ -377,6 +399,17 @@ describe('values in a folder', () => {
     machine.alive.clear()
     await process.kept.finish([], { end: Infinity, maxBytes: 5_000 })
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['a', 'b'])
+  })
+
+  it('are written for no longer than the process may take to stop, and what is written by then is kept', async () => {
+    const process = await machine.start({ a: '1'.repeat(300_000), b: '2' }).run()
+    const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
+      await machine.clock.advance(1_000)
+      await append.call(this, path, bytes)
+    })
+    machine.alive.clear()
+    await process.kept.finish([], { end: machine.clock.now() + 500, maxBytes: Infinity }).finally(restore)
+    expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['a'])
   })
 
   it('cost one warning, and nothing else, where the folder cannot be written or a file not be read', async () => {
