@@ -90,16 +90,22 @@ describe('values in a folder, with real processes', function () {
   })
 
   it('do not come back when a process that lived on has removed them', async () => {
-    const [first, second] = await startWorkers(2, { ...options, handOver: { timeout: 60_000, maxBytes: 0 } }) as [WorkerProcess, WorkerProcess]
-    await first.call('getAll', KEYS.slice(0, 100))
+    const [some, removed] = [KEYS.slice(0, 100), KEYS.slice(0, 50)]
+    const [first] = await startWorkers(1, options) as [WorkerProcess]
+    await first.call('getAll', some)
+    // it takes no values, so the first one leaves them in the folder
+    const second = new WorkerProcess('p1')
+    await second.call('start', { ...options, name: 'p1', weight: 0 })
+    await Promise.all([first, second].map(worker => worker.call('ready', 2)))
     await first.stop()
-    await Promise.all(KEYS.slice(0, 100).map(key => second.call('remove', key)))
+    await Promise.all(removed.map(key => second.call('remove', key)))
     await second.stop()
     const third = new WorkerProcess('p2')
     await third.call('start', { ...options, name: 'p2' })
     await third.call('ready', 1)
-    await third.call('getAll', KEYS.slice(0, 100))
-    expect(await third.call('loads')).to.have.length(100)
+    await until(async () => (await third.call('stats')).items >= some.length - removed.length, { what: 'taking up what was not removed' })
+    await third.call('getAll', some)
+    expect(await third.call('loads')).to.have.members(removed)
   })
 })
 

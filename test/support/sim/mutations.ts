@@ -233,6 +233,8 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 80, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
   { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
+  { name: 'a ttl stands still while nobody runs', kind: 'restarts', from: 93, apply: () => patch(SimMachine, 'moment', () => () => ({ time: 0, uptime: 0 })) },
+  { name: 'a clock that was set back is believed', kind: 'restarts', from: 576, apply: () => patch(SimMachine, 'moment', moment => function (this: SimMachine) { return { ...moment.call(this), uptime: 0 } }) },
   // each of these two in one run of some thousands
   { name: 'processes that lived at the same time are taken to have met', kind: 'restarts', from: 101_448, apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) { return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record) }) },
   {

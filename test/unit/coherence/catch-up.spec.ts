@@ -55,6 +55,15 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 500', 'catch-up b 200'])
   })
 
+  it('asks for the time before its start as well, where it has values from then', async () => {
+    const { clock, network, catchUp } = start()
+    clock.jump(60_000)
+    catchUp.start()
+    catchUp.holdSince(20_000)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['catch-up b 20000'])
+  })
+
   it('asks whom it never heard of at its start for all that is remembered: what it took over since may have been removed there before', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
