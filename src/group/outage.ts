@@ -24,6 +24,8 @@ export class Outage {
   running = 0
   readonly #failed = new Set<string>()
   #failures = 0
+  /** One of them has said why. */
+  #hasReason = false
   /** So many failed that it is no matter of single records. */
   #isWide = false
   #count = 0
@@ -54,7 +56,7 @@ export class Outage {
 
   /** Whether loads run, and for longer than most take none has brought a value or failed. */
   isStuck (now: number): boolean {
-    return this.running > 0 && this.#failed.size === 0 && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
+    return this.running > 0 && !this.#hasReason && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
   }
 
   /** Values that would have come meanwhile. */
@@ -84,12 +86,14 @@ export class Outage {
     }
     this.#failed.clear()
     this.#failures = 0
-    this.#isWide = false
+    this.#isWide = this.#hasReason = false
     this.#waitingSince = undefined
     if (this.running > 0) this.#wait(now)
   }
 
-  failed (key: string): void {
+  /** @param hasReason - false = its callers have given up on it */
+  failed (key: string, hasReason = true): void {
+    this.#hasReason ||= hasReason
     this.running--
     this.#failures++
     if (this.#failed.size < MAX_KEYS) this.#failed.add(key)

@@ -220,7 +220,7 @@ export class LoadTimes {
     this.total += ms
     this.ended++
     if (outcome === 'ok') this.outage.succeeded(ms, now)
-    else if (outcome === 'failed' || ms >= SLOW_GET) this.outage.failed(key)
+    else if (outcome === 'failed' || ms >= SLOW_GET) this.outage.failed(key, outcome === 'failed')
     else this.outage.left(now)
     const least = this.#slow[MAX_SLOW - 1]
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return

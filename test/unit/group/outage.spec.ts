@@ -35,6 +35,15 @@ describe('an outage of what a loader asks', () => {
     expect(troubleOf(outage, 601_000)).to.equal(undefined)
   })
 
+  it('has its loads stuck while callers give up on them, and not once one has failed with a reason', () => {
+    const outage = newOutage()
+    for (let i = 0; i < 3; i++) outage.begun(0)
+    outage.failed('given up', false)
+    expect([outage.isStuck(50), outage.isStuck(2_000)]).to.deep.equal([false, true])
+    outage.failed('refused')
+    expect(outage.isStuck(2_000)).to.equal(false)
+  })
+
   it('is not a few bad records, whether others are loaded as well or all is in memory', () => {
     const outage = newOutage()
     const bad = (at: number): string[] => [`bad ${at % 10}`, `bad ${(at * 7) % 10}`]
