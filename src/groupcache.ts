@@ -209,6 +209,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       storage: diskStorage(resolve(folder, own)),
       keys,
       hasSearched: () => this.#search.isOver,
+      awaitsCodec: group => this.#onlyNamed.has(group),
       moment: () => ({ time: Date.now(), uptime: 1_000 * uptime() }),
       clock: systemClock,
       warn: message => { warn(`folder ${show(folder)}: ${message}`, { code: 'GROUPCACHE_FOLDER' }) }
@@ -273,11 +274,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     if (!isFirst && !settings.replace) throw new DuplicateGroupError(name)
     // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
     const load = options.load ?? options.loadMany
+    const { format } = group
     // whoever wants the group without a loader takes it away from nobody: what is not said stays
     const isWhole = load !== undefined || !group.terms.hasLoader
     if (isWhole || options.maxBytes !== undefined) this.#memory.reserve(name, options.maxBytes)
     group.reconfigure(isWhole ? settings : { ...group.settings, ...Object.fromEntries(Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)) })
     this.#cluster.reconfigured(name, isFirst ? load : undefined)
+    if (isFirst && group.format !== format) this.#kept?.restore(name)
     this.#terms.look()
   }
 

@@ -45,7 +45,7 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
-  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group cannot read them */
+  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group can read none of them */
   take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => boolean
   /** By clocks that go on while nobody runs. */
   moment: () => Moment
@@ -177,6 +177,7 @@ export class KeptValues {
     const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
     const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_VALUE : 0
     let format: string | undefined
+    let isReadable: boolean | undefined
     for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
       format ??= records.shift() as string
       const mayTake = await this.#init.mayTake()
@@ -185,9 +186,10 @@ export class KeptValues {
       const values = (records as Array<[string, Uint8Array, number, number, string[]]>)
         .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
         .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-      if (mayTake && values.length > 0 && !take(group, format, values, { heard, since: this.#since.now })) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
+      if (mayTake && values.length > 0) isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
       await untilNextRound(clock)
     }
+    if (isReadable === false) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
   }
 
   /** Finds out what may be taken up. Whoever else has left a mark may be about to come, too. Never rejects. */

@@ -61,7 +61,7 @@ export function elapsedSince (then: Moment, now: Moment): number {
 
 /** Whether neither clock tells how much time has passed since then: the machine was started anew, and its clock set back. */
 export function isTimeLost (then: Moment, now: Moment): boolean {
-  return now.uptime < then.uptime && now.time - then.time < now.uptime - DRIFT
+  return now.uptime < then.uptime && now.time < then.time - DRIFT
 }
 
 /** Between the ends of two processes that lived at the same time; undefined = their clocks disagree, as those of two machines may. */

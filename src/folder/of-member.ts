@@ -11,9 +11,11 @@ export interface ValuesOfMemberInit extends Pick<KeptValuesInit, 'self' | 'stora
   groups: ReadonlyMap<string, GroupServer>
   /** Whether it has looked for other members wherever it can. */
   hasSearched: () => boolean
+  /** Whether a group was only asked for by name, and may still be given its codec. */
+  awaitsCodec: (group: string) => boolean
 }
 
-export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOfMemberInit): KeptValues {
+export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...init }: ValuesOfMemberInit): KeptValues {
   const { view, network, coherence } = core
   return new KeptValues({
     ...init,
@@ -31,9 +33,9 @@ export function valuesOfMember ({ core, groups, hasSearched, ...init }: ValuesOf
       const { takeOverCheck } = coherence
       const isCurrent = ({ key, tags }: SentValue): boolean => takeOverCheck.remembersAll(group, key, tags, since) && takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
       const server = groups.get(group)
-      const refused = values.filter(value => isCurrent(value) && server?.takeOver(value, format) === false)
+      const taken = values.filter(isCurrent).map(value => server?.takeOver(value, format))
       // a codec without a format is known by what it can decode
-      return refused.length === 0 || (format !== '' && format === server?.format)
+      return taken.length === 0 || taken.includes(true) || (format !== '' && format === server?.format) || awaitsCodec(group)
     }
   })
 }

@@ -80,6 +80,18 @@ describe('a folder of format 1', () => {
     })
   }
 
+  it('has the values of a group that is asked for by name before it is given its codec', async () => {
+    await copy('folder-1')
+    const warnings = await warningsOf('GROUPCACHE_FOLDER', async () => {
+      const node = await startNode({ cluster: 'vector', folder })
+      node.group('in/JSON')
+      await node.ready({ members: 1 })
+      const texts = node.group('in/JSON', { codec: json() })
+      await until(() => texts.stats().items === 1, { what: 'the value is taken up' })
+    })
+    expect(warnings).to.deep.equal([])
+  })
+
   it('is opened by the secret of an application\'s own libp2p node', async () => {
     await copy('folder-1-secret')
     const node = await createLibp2p({

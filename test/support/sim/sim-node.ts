@@ -161,6 +161,7 @@ export class SimNode implements Host {
         storage: machine.storageOf(this.clock, random, () => this.isGone),
         keys: [],
         hasSearched: () => this.#hasLooked,
+        awaitsCodec: () => false,
         moment: () => machine.moment(),
         clock: this.clock,
         warn: message => { trace.add(this.name, 'warns:', message) }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { MISSED_MARGIN } from '../../../src/constants.js'
-import { elapsedSince, Judge, Removed } from '../../../src/folder/lives.js'
+import { elapsedSince, isTimeLost, Judge, Removed } from '../../../src/folder/lives.js'
 import type { EndedLife, Life } from '../../../src/folder/lives.js'
 
 const HOUR = 3_600_000
@@ -105,5 +105,10 @@ describe('the time since a process ended', () => {
     // the machine was started anew
     expect(elapsedSince(then, { time: 9 * HOUR, uptime: HOUR / 2 })).to.equal(HOUR / 2)
     expect(elapsedSince(then, { time: 11 * HOUR, uptime: HOUR / 2 })).to.equal(HOUR)
+  })
+
+  it('is lost by a reboot with a clock that was set back, and not by a move to a younger machine', () => {
+    const then = { time: 10 * HOUR, uptime: HOUR }
+    expect([9 * HOUR, 10 * HOUR + 1].map(time => isTimeLost(then, { time, uptime: HOUR / 2 }))).to.deep.equal([true, false])
   })
 })
