@@ -121,7 +121,7 @@ export class Coordinator {
     if (this.#tickets.part(ticket) !== 'replacement') this.#forgetHere(ticket, removal, others === undefined ? 'members and holders' : 'members')
     // who coordinates waits for us, and we may be waiting for it: a second time nobody is waited for
     if (this.#tickets.has(ticket)) return
-    const work = this.#noting(ticket, removal, () => others === undefined ? this.#tellAll(ticket, removal, from) : announcer.tell(others, ticket, removal).then(() => 0))
+    const work = this.#noting(ticket, removal, () => others === undefined ? this.#tellAll(ticket, removal, from) : announcer.tell(others, ticket, removal).then(() => 0), from)
     this.#tickets.add(ticket, work)
     await work
   }
@@ -225,14 +225,19 @@ export class Coordinator {
     })
   }
 
-  async #noting (ticket: Ticket, removal: Removal, work: () => Promise<number>): Promise<number> {
+  /** @param from - who has told this member, and had forgotten by then */
+  async #noting (ticket: Ticket, removal: Removal, work: () => Promise<number>, from?: string): Promise<number> {
+    const { ring, groups, recent, clock } = this.#init
     const announced = { ticket, removal }
     this.#underWay.add(announced)
     try {
       return await work()
     } finally {
       this.#underWay.delete(announced)
-      this.#init.recent.note(removal, ticket, this.#init.clock.now())
+      recent.note(removal, ticket, clock.now())
+      // 1. this member forgets, and tells B; 2. B is the owner, and gives it a copy before it has heard; 3. B tells everybody but this member
+      const isOfOther = (key: string): boolean => ![ring.self, from].includes(ring.owner(key, removal.group))
+      if (removal.kind === 'keys' && removal.keys.some(isOfOther)) groups.get(removal.group)?.forgetCopies(removal)
     }
   }
 

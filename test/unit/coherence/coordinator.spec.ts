@@ -43,6 +43,13 @@ describe('an owner that is asked to remove', () => {
     expect(coordinator.knows(7)).to.equal(true)
   })
 
+  it('forgets its copies once more where the key has gone to a member that had not heard yet', async () => {
+    const { network, group, coordinator } = start('me', 'b')
+    network.onForget = async () => { network.owner = () => 'b' }
+    await coordinator.remove(7, keys('k'), 'owner')
+    expect(group.done).to.deep.equal(['forget k', 'forget copies k'])
+  })
+
   it('does so once when it is asked twice: the answer is the same', async () => {
     const { network, group, coordinator } = start('me', 'b')
     const both = [coordinator.remove(7, keys('k'), 'owner'), coordinator.remove(7, keys('k'), 'owner')]
@@ -112,7 +119,7 @@ describe('an owner that is asked to set', () => {
     expect(await coordinator.set(7, replacement, 'owner')).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
     await coordinator.set(8, replacement, 'forwarded')
-    expect(group.done).to.deep.equal(['forget k', 'store k'])
+    expect(group.done).to.deep.equal(['forget k', 'store k', 'forget copies k'])
   })
 
   it('stores the value although it was told of the removal before: by an owner that has gone since', async () => {

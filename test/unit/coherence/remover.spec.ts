@@ -63,7 +63,7 @@ describe('removing for a caller of this node', () => {
     const { remove, network, group, verbs } = start('b', 'me')
     network.onTold = async () => {}
     await remove(keys('k'))
-    expect([group.done, verbs()]).to.deep.equal([['forget k'], ['remove b owner k', 'forget b']])
+    expect([group.done, verbs()]).to.deep.equal([['forget k', 'forget copies k'], ['remove b owner k', 'forget b']])
   })
 
   it('tells its members itself when the owner has other ones, or cannot say', async () => {
@@ -119,7 +119,7 @@ describe('removing for a caller of this node', () => {
     network.done.length = 0
     await set()
     expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'forget b', 'forget c'])
-    expect(group.done.at(-1)).to.match(/store/)
+    expect(group.done.at(-2)).to.match(/store/)
   })
 
   it('goes to the next owner when the dead one is off the ring by the time it is known to be dead', async () => {
