@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { messagePack } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
+import { until } from '../support/until.js'
 import type { Group } from '../../src/index.js'
 
 interface Product { id: string, tags: string[], since: Date, _locals?: object }
@@ -24,8 +25,13 @@ describe('a value that a caller gets', () => {
           product.id = 'changed'
           expect(() => { product.tags.push('sale') }).to.throw(TypeError)
         }
-        const [a, b] = [await group.get(key), await group.get(key)]
-        expect([a === b, a.tags === b.tags]).to.deep.equal([false, true])
+        // while members still learn who has the group, a value may move, or come without a copy being kept
+        let [a, b]: Product[] = []
+        await until(async () => {
+          [a, b] = [await group.get(key), await group.get(key)]
+          return a.tags === b.tags
+        }, { what: 'two callers share the parts' })
+        expect(a).to.not.equal(b)
       }
     }
   })
