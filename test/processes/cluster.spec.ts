@@ -69,8 +69,7 @@ describe('five processes', function () {
       console.log(`    the last survivor's view is right after ${Math.round(last)} ms; ${loadedSince.length} loads of ${lost.length} lost keys`)
       expect(loadedSince.filter(key => !lost.includes(key)), 'what was not lost').to.deep.equal([])
       const twice = loadedSince.filter((key, i) => loadedSince.indexOf(key) !== i)
-      // of two that die, the second may become the owner of a key while a survivor loads it in place of the first: then it is loaded anew
-      expect(loadedSince.length, `loaded twice: ${twice.join()}; lost: ${lost.join()}`).to.be.greaterThan(0).and.at.most(lost.length + 4 * (count - 1))
+      expect(loadedSince.length, `loaded twice: ${twice.join()}; lost: ${lost.join()}`).to.be.greaterThan(0).and.at.most(lost.length)
     })
   }
 
