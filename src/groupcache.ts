@@ -359,7 +359,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#cluster.core.replicator.isPending
   }
 
-  /** A member may run without an address. */
+  /** Whether this node is started. Its addresses do not tell: it may have none. */
   get isRunning (): boolean {
     return !this.#life.isStopped
   }
@@ -402,7 +402,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#figures.events.count++
   }
 
-  /** Somebody says that a member which died is not expected back. All are told: each has it in its metrics. */
+  /** Somebody says that a member which died is not expected back. This member tells all others, for each counts it in its metrics. */
   dismiss (member: { name: string, id: string }): void {
     this.#figures.events.note('dismiss', member)
     for (const { self, peerId } of this.members) {

@@ -43,7 +43,7 @@ export const check: Command = {
   }
 }
 
-/** Its event loop was late in the last second: it takes some seconds to tell whether it is so again and again. */
+/** A member's event loop was late in the last second. The verdict needs some seconds to tell whether it is so again and again. */
 function mayStandStill ({ figures, findings }: Look['members'][number]): boolean {
   return figures !== undefined && figures.delay > LATE && figures.uptime >= NEW_FOR && findings.every(({ level }) => level === 'note')
 }

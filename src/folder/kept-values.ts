@@ -74,7 +74,7 @@ export class KeptValues {
   readonly #reading = new Set<Promise<void>>()
   readonly #company: Company
   #isOver = false
-  /** Of files that cannot be read one warning tells: mostly all have the same fault. */
+  /** This process warns only of the first file that it cannot read: mostly all have the same fault. */
   #hasFailedToRead = false
 
   constructor (init: KeptValuesInit) {
@@ -175,6 +175,7 @@ export class KeptValues {
     const heard = new Set(life.removals.map(({ ticket }) => ticket))
     // a ttl goes on while the file is written, while nobody runs, and while the file is read
     const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
+    // where no clock tells the age of the values, this process takes only those without a ttl
     const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_VALUE : 0
     let format: string | undefined
     let isReadable: boolean | undefined

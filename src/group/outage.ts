@@ -24,7 +24,7 @@ export class Outage {
   running = 0
   readonly #failed = new Set<string>()
   #failures = 0
-  /** One of them has said why. */
+  /** A load has failed with an error of its own since one last brought a value. */
   #hasReason = false
   /** So many failed that it is no matter of single records. */
   #isWide = false

@@ -222,7 +222,7 @@ export class Network implements Others {
    * of them is back, this node has to know for how long it may have missed removals. What peers did is remembered apart, see account.ts.
    */
   #forget (): void {
-    // where nothing is ever removed, nobody else looks through these
+    // this call drops silent peers from #inTouch; otherwise only a removal does, and there may never be one
     this.#lately()
     const heard: Array<{ id: string, at: number }> = []
     for (const { id, silentSince: at } of this.#peers.values()) {

@@ -34,7 +34,7 @@ export class History {
 
   /** Takes in what a member has noted. @param now - as Date.now() */
   learn (id: string, figures: Figures, now: number): void {
-    // one that was given up, and is back
+    // a member that was given up, and is back, tells its past a second time
     if (this.#curves.has(id)) return
     const curve: Curve = Array<number | null>(STEPS).fill(null)
     this.#curves.set(id, curve)
