@@ -154,7 +154,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       onMember: (kind, member) => {
         this.#metrics?.event(kind)
         this.#kept?.onMember(member.peerId.toString(), kind)
-        const before = this.#figures.events.note(kind, { name: member.name, id: member.peerId.toString() })
+        const before = this.#figures.events.note(kind, { ...member, id: member.peerId.toString() })
         // one that stops itself sees others off that stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
@@ -170,6 +170,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       },
       onRing: () => {
         this.#metrics?.event('ring_change')
+        for (const member of this.members) {
+          const id = member.peerId.toString()
+          const before = this.#figures.events.onRing(id, this.#cluster.view.placeOf(id), member.self)
+          if (before !== undefined && !this.#isLeaving) log.member('join', member, before, this.members.length)
+        }
         this.#terms.look()
         this.#lookForKeepers()
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })

@@ -1,5 +1,8 @@
 // Remembers which members came, left and died, as this one saw it, and who is still missing. Members tell each other, so that also the page of a member that
 // has just started says what happened before.
+//
+// A dead member is missing until another one has its place on the ring, or a new one. A newcomer of weight 0 may be waiting for a place (see cluster/succession.ts), or be a
+// script that only asks. Only time tells which, so each one that comes after a death stands in for the dead member for a while.
 
 import type { Clock } from '../clock.js'
 import type { MemberEvent } from '../wire/figures.js'
@@ -8,8 +11,18 @@ const MAX_EVENTS = 60
 const MAX_MISSING = 100
 /** Who is found within so many milliseconds of this member's own start was there before, as long as nobody has gone. */
 const FINDING = 10_000
+/** Milliseconds after which a newcomer has a place, unless it only asks. */
+const PLACED_WITHIN = 90_000
+/** Milliseconds that a member's replacement may be there before its death is known here. */
+const NOTICED_WITHIN = 15_000
 
 interface Known { readonly name: string, readonly id: string, readonly at: number }
+interface Dead extends Known { readonly place: string, readonly hadKeys: boolean }
+/** `at` is when it joined, or took its place. */
+interface Newcomer { readonly at: number, readonly hasPlace: boolean }
+
+/** The dead member whose place another one takes, and how many milliseconds ago it died. */
+export interface Replaced { readonly name: string, readonly ago: number }
 
 export class MemberEvents {
   /** Changes with each event. */
@@ -18,8 +31,12 @@ export class MemberEvents {
   #startedAt: number
   /** The latest first. */
   readonly #events: Array<Known & Pick<MemberEvent, 'kind'>> = []
-  /** Members that died, by name, the first to die first. */
-  readonly #missing = new Map<string, Known>()
+  /** Members that died and were not replaced, by name, the first to die first. */
+  readonly #dead = new Map<string, Dead>()
+  /** Members that joined with weight 0 and have not yet replaced a member that had keys, by id. */
+  readonly #newcomers = new Map<string, Newcomer>()
+  /** By id, the last place that each member had. */
+  readonly #places = new Map<string, string>()
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -28,40 +45,97 @@ export class MemberEvents {
 
   /** How many are missing. */
   get missing (): number {
-    return this.#missing.size
+    return this.#missing().length
   }
 
   /** This member starts, perhaps anew. */
   start (): void {
     this.#startedAt = this.#clock.now()
+    this.#newcomers.clear()
+    this.#places.clear()
   }
 
-  /** @returns for a member that came: when the one died that it is, or whose place it takes */
-  note (kind: MemberEvent['kind'], { name, id }: { name: string, id: string }): { readonly name: string, readonly ago: number } | undefined {
+  /** @returns whom a member replaces that came */
+  note (kind: MemberEvent['kind'], { name, id, weight = 1 }: { name: string, id: string, weight?: number }): Replaced | undefined {
     const at = this.#clock.now()
-    const before = kind === 'join' ? this.#replacedBy(name) : undefined
-    if (kind === 'fail') this.#missing.set(name, { name, id, at })
-    else this.#missing.delete(before?.name ?? name)
-    for (const oldest of this.#missing.keys()) {
-      if (this.#missing.size <= MAX_MISSING) break
-      this.#missing.delete(oldest)
-    }
-    if (kind === 'join' && before === undefined && this.#events.length === 0 && at - this.#startedAt < FINDING) return undefined
+    const place = this.#places.get(id) ?? name
+    this.#places.delete(id)
+    this.#newcomers.delete(id)
+    // one that has left in order, and is back under its name, takes its own place
+    const isNew = kind === 'join' && this.#events.find(event => event.name === name)?.kind !== 'leave'
+    const replaced = isNew ? this.#forget(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
+    // a member with a name waits for no place
+    if (isNew && weight === 0 && name === id) this.#newcomers.set(id, { at, hasPlace: false })
+    if (kind === 'fail') this.#died({ name, id, at, place, hadKeys: weight > 0 })
+    else this.#dead.delete(name)
+    if (kind === 'join' && this.#events.length === 0 && at - this.#startedAt < FINDING) return undefined
     this.#events.unshift({ kind, name, id, at })
     this.#events.length = Math.min(this.#events.length, MAX_EVENTS)
     this.count++
-    return before === undefined ? undefined : { name: before.name, ago: at - before.at }
+    return replaced
   }
 
-  /** The missing member whose place a newcomer takes. One that has left in order, and is back under its name, takes its own. */
-  #replacedBy (name: string): Known | undefined {
-    if (this.#events.find(event => event.name === name)?.kind === 'leave') return undefined
-    return this.#missing.get(name) ?? this.#missing.values().next().value
+  /**
+   * To be told of each member when the ring has changed.
+   *
+   * @param place - its name on the ring: its id where it has no name, or the id of a member whose heir it is; undefined = it has weight 0
+   * @returns whom it replaces
+   */
+  onRing (id: string, place: string | undefined, isSelf = false): Replaced | undefined {
+    const newcomer = this.#newcomers.get(id)
+    if (place === undefined) {
+      // this member is not told that it has joined
+      if (isSelf && newcomer === undefined) this.#newcomers.set(id, { at: this.#startedAt, hasPlace: false })
+      return undefined
+    }
+    this.#places.set(id, place)
+    const hasWaited = newcomer?.hasPlace === false
+    const isNewPlace = hasWaited && place === id
+    const replaced = this.#forget([...this.#dead.values()].find(dead => dead.place === place) ?? (isNewPlace ? this.#firstDead(true) : undefined))
+    if (isNewPlace && replaced === undefined) this.#newcomers.set(id, { at: this.#clock.now(), hasPlace: true })
+    else if (hasWaited) this.#newcomers.delete(id)
+    return replaced
+  }
+
+  #died (dead: Dead): void {
+    if ([...this.#places.values()].includes(dead.place)) return
+    const [early] = [...this.#newcomers].find(([, { at, hasPlace }]) => hasPlace && dead.at - at < NOTICED_WITHIN) ?? []
+    if (early === undefined) this.#dead.set(dead.name, dead)
+    else this.#newcomers.delete(early)
+    const [oldest] = this.#dead.keys()
+    if (this.#dead.size > MAX_MISSING && oldest !== undefined) this.#dead.delete(oldest)
+  }
+
+  /** Whom a new member replaces. One that owns keys can replace any, one that only asks only its like. */
+  #firstDead (hasKeys: boolean): Dead | undefined {
+    const all = [...this.#dead.values()]
+    return all.find(({ hadKeys }) => hadKeys === hasKeys) ?? (hasKeys ? all[0] : undefined)
+  }
+
+  #forget (dead: Dead | undefined): Replaced | undefined {
+    if (dead === undefined) return undefined
+    this.#dead.delete(dead.name)
+    this.count++
+    return { name: dead.name, ago: this.#clock.now() - dead.at }
+  }
+
+  /** The dead for whom no newcomer stands in. */
+  #missing (): Dead[] {
+    const now = this.#clock.now()
+    const waiting = [...this.#newcomers.values()].filter(({ at, hasPlace }) => !hasPlace && now - at < PLACED_WITHIN)
+    const missing: Dead[] = []
+    for (const dead of this.#dead.values()) {
+      // a newcomer that waits when a member dies takes a place at once
+      const standIn = dead.hadKeys ? waiting.findIndex(({ at }) => at >= dead.at) : -1
+      if (standIn === -1) missing.push(dead)
+      else waiting.splice(standIn, 1)
+    }
+    return missing
   }
 
   tell (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
     const now = this.#clock.now()
     const told = ({ name, id, at }: Known): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
-    return { events: this.#events.map(event => ({ kind: event.kind, ...told(event) })), missing: [...this.#missing.values()].map(told) }
+    return { events: this.#events.map(event => ({ kind: event.kind, ...told(event) })), missing: this.#missing().map(told) }
   }
 }

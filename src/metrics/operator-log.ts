@@ -5,6 +5,7 @@ import { isLoopback } from '../libp2p/ip-ranges.js'
 import { hostAndPort } from '../peer/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
 import { show, warningOf } from '../errors.js'
+import type { Replaced } from './member-events.js'
 import type { Clock } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { GroupcacheLog } from '../interface/groupcache.js'
@@ -39,7 +40,7 @@ export class OperatorLog {
   }
 
   /** @param before - the member that died whose place this one takes @param left - members that there are now */
-  member (kind: MemberEvent['kind'], { name, multiaddrs = [], weight = 1 }: Pick<Member, 'name'> & Partial<Pick<Member, 'multiaddrs' | 'weight'>>, before: { readonly name: string, readonly ago: number } | undefined, left: number): void {
+  member (kind: MemberEvent['kind'], { name, multiaddrs = [], weight = 1 }: Pick<Member, 'name'> & Partial<Pick<Member, 'multiaddrs' | 'weight'>>, before: Replaced | undefined, left: number): void {
     const count = `${left} ${left === 1 ? 'member' : 'members'}`
     const address = multiaddrs.find(each => !isLoopback(each)) ?? multiaddrs[0]
     const where = address === undefined ? '' : ` at ${hostAndPort(address)}`
