@@ -55,6 +55,45 @@ describe('the live page', function () {
     await page.close()
   })
 
+  it('tells of a member what is known when its name is pressed', async () => {
+    const { page } = await open()
+    const dialog = page.getByRole('dialog')
+    const told = async (): Promise<string> => {
+      await page.getByRole('button', { name: 'm0', exact: true }).click()
+      const [memory = ''] = /^memory\s+.*$/m.exec(await dialog.innerText()) ?? []
+      await page.keyboard.press('Escape')
+      return memory
+    }
+    const before = await told()
+    for (let i = 0; i < 50; i++) await fetch(`${(members[0] as Served).url}/v1/default/${i}`, { method: 'PUT', body: 'x'.repeat(10_000) })
+    await until(async () => await told() !== before, { what: `it says more than "${before}"` })
+    await page.close()
+  })
+
+  it('finds a long key by as much of it as a table shows', async () => {
+    const { page } = await open()
+    const key = 'k'.repeat(300)
+    await fetch(`${(members[0] as Served).url}/v1/default/${key}`, { method: 'PUT', body: 'x' })
+    await page.locator('#largest').getByRole('button').click()
+    await page.locator('#found').getByRole('button', { name: key }).waitFor()
+    await page.close()
+  })
+
+  it('forgets a mistyped token, and reads on without any', async () => {
+    const { url } = await serve('guarded', [], ['--group', 'default'], { GROUPCACHE_TOKEN: 't'.repeat(32) })
+    const page = await browser.newPage()
+    await page.goto(url)
+    const dialog = page.getByRole('dialog')
+    await page.locator('#clear-group').click()
+    await page.locator('#question-yes').click()
+    await page.locator('#change-token').fill('“wrong”')
+    await page.locator('#question-yes').click()
+    await dialog.getByText('That is not the token.').waitFor()
+    await page.reload()
+    await page.waitForFunction(() => document.querySelector('#connection')?.textContent === 'live')
+    await page.close()
+  })
+
   it('looks up a key and removes it after a question, all by keyboard; what is hostile stays text', async () => {
     const { page, faults } = await open()
     const { url } = members[0] as Served

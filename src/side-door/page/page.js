@@ -94,7 +94,7 @@ function memberRow (member) {
       class: 'member',
       make: () => [
         element('span', { class: `dot ${level}`, role: 'img', 'aria-label': life }),
-        action(name, () => { showMember(member) }, 'plain name'), ...self ? [element('span', { class: 'quiet' }, ' serves this page')] : [],
+        action(name, () => { showMember(state.look?.members.find(each => each.peerId === peerId) ?? member) }, 'plain name'), ...self ? [element('span', { class: 'quiet' }, ' serves this page')] : [],
         ...findings.map(({ level, text }) => element('span', { class: `finding ${level}` }, text)),
         ...isMissing ? [action('It is not coming back …', () => { question(dismiss(name, peerId)) })] : []
       ]
@@ -297,15 +297,21 @@ function showKeys ({ whole: { hottest: hot, holdings } }) {
 /** @param {string} id */
 const field = id => /** @type {HTMLInputElement | HTMLSelectElement} */ (at(id))
 
+/** Members tell so many letters of a key in their figures, and an ellipsis for the rest. */
+const MAX_SHOWN = 200
+
 /** A key that can be looked up, where this member serves its group. @param {string} group @param {string} key */
 function keyOf (group, key) {
+  const isCut = key.length === MAX_SHOWN + 1 && key.endsWith('…')
   const text = key === '' ? '(the empty key)' : key
   if (state.look?.served.includes(group) !== true) return element('span', {}, ...inOneLine(text))
   const button = element('button', { type: 'button', class: 'plain', 'aria-label': text }, ...inOneLine(text))
   button.addEventListener('click', () => {
+    // the cut may have gone through a letter of two units
+    const wanted = isCut ? key.replace(/\ufffd?…$/, '') : key
     field('look-group').value = group
-    field('look-key').value = key
-    lookUp(group, key, false)
+    field('look-key').value = wanted
+    lookUp(group, wanted, isCut)
   })
   return button
 }
@@ -489,6 +495,8 @@ function question ({ title, verb, text, path, request, asksTag = false, then }) 
     if (response.status === 401) {
       const token = at('question-token')
       if (!token.hidden) say(at('question-error'), 'That is not the token.')
+      // where reading needs no token, a wrong one would have it refused
+      useToken('')
       token.hidden = false
       at('change-token').focus()
       return
@@ -564,8 +572,8 @@ function showMarks (marks) {
 
 // ---- the connection ----
 
-/** @returns {Record<string, string>} */
-const headers = () => state.token === '' ? {} : { authorization: `Bearer ${state.token}` }
+/** No token has letters that a header cannot hold: `fetch` would throw, and nobody would be asked for another token. @returns {Record<string, string>} */
+const headers = () => state.token === '' ? {} : { authorization: `Bearer ${state.token.replace(/[^ -\xff]/g, '?')}` }
 
 /** @param {string} token */
 function useToken (token) {
@@ -632,6 +640,7 @@ async function follow () {
   at('token-form').hidden = response.status !== 401
   if (response.status === 401) {
     say(at('token-error'), state.token === '' ? '' : 'That is not the token.')
+    useToken('')
     await newToken()
     return
   }
