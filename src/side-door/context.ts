@@ -47,6 +47,11 @@ export function insiderOf ({ settings: { cache } }: Pick<Door, 'settings'>): Ins
   return 'figuresOf' in cache ? cache as unknown as Insider : OUTSIDER
 }
 
+/** Whether the member is started, and does not stop. */
+export function isReady (door: Pick<Door, 'settings'>): boolean {
+  return door.settings.cache.multiaddrs.length > 0 || insiderOf(door).isRunning
+}
+
 /** A request that is not granted, with what the client is told. */
 export class Refusal extends Error {
   override name = 'Refusal'

@@ -144,6 +144,8 @@ export function findingsOfGroup (group: GroupTotal, was: readonly Finding[] = []
 const MANY_FAIL = 0.1
 
 export interface ClusterFacts {
+  /** The member that looks is stopped: its gets fail, and it knows of no others. */
+  readonly isStopped?: boolean
   readonly members: ReadonlyArray<{ readonly name: string, readonly state: Member['state'], readonly findings: readonly Finding[] }>
   readonly groups: ReadonlyArray<{ readonly findings: readonly Finding[] }>
   /** Members that died and are expected back. */
@@ -173,11 +175,12 @@ const MAX_REASONS = 3
 const SLOW_GETS = { part: 0.01, least: 10 }
 
 /** @param wasSlow - slow gets were a reason a moment ago */
-export function verdictOf ({ members, groups, missing, gets, slow, rates }: ClusterFacts, wasSlow = false): Verdict {
+export function verdictOf ({ isStopped = false, members, groups, missing, gets, slow, rates }: ClusterFacts, wasSlow = false): Verdict {
   const present = members.filter(isPresent).length
   const expected = present + missing.length
   const count = missing.length === 0 ? `${present} ${present === 1 ? 'member' : 'members'}` : `${present} of ${expected} members`
   const found: Finding[] = groups.flatMap(({ findings }) => findings)
+  if (isStopped) found.unshift({ level: 'bad', text: 'this member is stopped, and its side door is still open' })
   if (missing.length > 0) found.push({ level: 'warn', text: `${listed(missing)} died and ${missing.length === 1 ? 'is' : 'are'} not back: ${count} are there`, ...HELP.missing })
   const ofMembers = members.flatMap(({ name, state, findings: [worst] }) => worst !== undefined && worst.level !== 'note' && isPresent({ state }) ? { ...worst, name } : [])
   for (const one of ofMembers) {

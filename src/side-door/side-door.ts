@@ -10,7 +10,7 @@ import { bodyLimit } from 'hono/body-limit'
 import { secureHeaders } from 'hono/secure-headers'
 import { sideDoorSettings } from './options.js'
 import { Board, EventStreams } from './board.js'
-import { failure, refuse, serve, insiderOf } from './context.js'
+import { failure, refuse, serve, insiderOf, isReady } from './context.js'
 import { guards } from './guard.js'
 import { servePage } from './page.js'
 import { Watch } from './watch.js'
@@ -159,7 +159,7 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
 
   servePage(app)
   app.get('/healthz', c => c.json({ status: 'ok' }))
-  app.get('/readyz', c => settings.cache.multiaddrs.length > 0 || insiderOf(door).isRunning ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops'))
+  app.get('/readyz', c => isReady(door) ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops'))
   app.get('/metrics', async c => {
     if (settings.metrics === undefined) return refuse(c, 404, 'NoMetrics', 'this side door was given no metrics')
     return c.body(await settings.metrics(), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })

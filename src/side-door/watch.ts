@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { MAX_SHOWN } from '../group/usage.js'
 import { sumOf } from '../metrics/day.js'
 import { totalOf } from '../metrics/rates.js'
-import { insiderOf } from './context.js'
+import { insiderOf, isReady } from './context.js'
 import { findingsOf, isPresent, LATE, NEW_FOR, placeOf, SILENT_AFTER, SteadyVerdict, verdictOf } from './findings.js'
 import { happenings } from './happenings.js'
 import { groupsOf } from './groups-look.js'
@@ -289,7 +289,7 @@ export class Watch {
     const slow = settled.reduce((sum, { process }) => sum + process.recentSlow, 0)
     const gets = settled.reduce((sum, { groups }) => groups.reduce((sum, { recentGets }) => sum + recentGets, sum), 0)
     const wasSlow = this.#look?.whole.verdict.help.some(help => help?.manual === 'slow-gets')
-    const verdict = this.#steady.next(verdictOf({ members, groups, missing: happened.missing.map(({ name }) => name), gets, slow, rates: history.latest }, wasSlow), now)
+    const verdict = this.#steady.next(verdictOf({ isStopped: !isReady(this.#door), members, groups, missing: happened.missing.map(({ name }) => name), gets, slow, rates: history.latest }, wasSlow), now)
     this.#look = { ...snapshot, members, whole: { at, verdict, rates: history.latest, groups, hottest: this.#hottest, marks: this.#marks(happened.marks, history, at), holdings: holdingsOf([...seen.values()].flatMap(({ news }) => news ?? []), at) } }
     const isFirst = history.length === 1
     for (const watcher of this.#watchers) {

@@ -91,6 +91,16 @@ describe('who asks whether the cache is well', () => {
     await until(async () => await missing() === 0, { what: 'nobody is missing at the other member' })
   })
 
+  it('goes on missing a dead member when a script has come and gone', async () => {
+    const cluster = await testCluster(2)
+    const missing = async (): Promise<number | undefined> => (await figuresOf(cluster.nodes[0] as StandaloneGroupcache)).news?.missing.length
+    await cluster.kill(1)
+    await until(async () => await missing() === 1)
+    await (await cluster.add({ weight: 0 })).stop()
+    await until(() => cluster.nodes[0]?.members.length === 1)
+    expect(await missing()).to.equal(1)
+  })
+
   it('finds a member ready that listens nowhere', async () => {
     const node = await startNode({ listen: [], weight: 0 })
     const { url } = await openAt(node, {})
@@ -105,6 +115,22 @@ describe('who asks whether the cache is well', () => {
     const blocked = { ...late, members: late.members.map(member => ({ ...member, findings: [{ level: 'warn' }] })), whole: { verdict: { ...look.whole.verdict, level: 'warn' } } }
     const { url } = await streaming([late, late, late, blocked].map(each => ['look', each]))
     expect((await command(['check', '--url', url])).code).to.equal(1)
+  })
+
+  it('looks on while a member that has told nothing is suspected', async () => {
+    const look = await aLook()
+    const suspected = { ...look, members: [...look.members, { name: 'frozen', state: 'suspect', findings: [{ level: 'note' }] }] }
+    const silent = { ...look, whole: { verdict: { ...look.whole.verdict, level: 'warn' } } }
+    const { url } = await streaming([suspected, suspected, silent].map(each => ['look', each]))
+    expect((await command(['check', '--url', url])).code).to.equal(1)
+  })
+
+  it('is not told that all is well by the open door of a member that is stopped', async () => {
+    const node = await startNode()
+    const { url } = await openAt(node, {})
+    await node.stop()
+    const { code, out } = await command(['check', '--lenient', '--url', url])
+    expect([code, out.split('\n')[1]]).to.deep.equal([1, '- this member is stopped, and its side door is still open.'])
   })
 
   it('does not wait for ever for a stream that says nothing', async () => {
