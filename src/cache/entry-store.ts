@@ -411,25 +411,20 @@ export class EntryStore<V> implements Home {
       this.delete(key)
       return
     }
-    const { freshUntil, reader } = this.#slots
+    const { freshUntil } = this.#slots
     freshUntil[slot] = Math.min(freshUntil[slot] as number, now)
     // what readers share says until when it is fresh
-    reader[slot]?.hold()
-    reader[slot] = undefined
-    this.#readers.delete(key)
+    this.#cool(slot)
   }
 
   /** All values were loaded so much earlier. */
   age (ms: number): void {
     for (const slot of this.#slots.byUse()) {
-      const { freshUntil, since, reader } = this.#slots
+      const { freshUntil, since } = this.#slots
       freshUntil[slot] = freshUntil[slot] as number - ms
       since[slot] = since[slot] as number - ms
-      if (reader[slot] === undefined) continue
       // what readers share says until when it is fresh
-      reader[slot].hold()
-      reader[slot] = undefined
-      this.#readers.delete(this.#index.key(slot))
+      this.#cool(slot)
     }
   }
 
@@ -832,17 +827,18 @@ export class Slots<T> {
     return this.#order.after(slot)
   }
 
-  /** The slots in use, the one used last first; but for those that were spared, which count as used then. */
+  /** The slots in use, the one used last first. One that was spared comes right before the proven one that was used last then. */
   byUse (): Int32Array {
     const slots = new Int32Array(this.#order.size)
-    let [a, b] = [this.#order.newestOf(NEW), this.#order.newestOf(PROVEN)]
-    for (let i = 0; i < slots.length; i++) {
-      if (b === undefined || (a !== undefined && (this.usedAt[a] as number) > (this.usedAt[b] as number))) {
+    let [a, b] = [this.oldest(true), this.oldest(false)]
+    // from the oldest on: from the other end, one that was spared would hold back all proven ones behind it
+    for (let i = slots.length - 1; i >= 0; i--) {
+      if (b === undefined || (a !== undefined && (this.usedAt[a] as number) <= (this.usedAt[b] as number))) {
         slots[i] = a as number
-        a = this.#order.before(a as number)
+        a = this.after(a as number)
       } else {
         slots[i] = b
-        b = this.#order.before(b)
+        b = this.after(b)
       }
     }
     return slots

@@ -17,7 +17,7 @@ import type { Clock } from '../clock.js'
 import type { Estate } from './estate.js'
 import type { Fates, Found } from './entry-store.js'
 import type { Codec, StaleFor } from '../interface/group.js'
-import type { NodeMemory, Tenant } from './node-memory.js'
+import type { Going, NodeMemory, Tenant } from './node-memory.js'
 import type { Bond, Fate, Lease, Ring } from './lease.js'
 
 export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
@@ -196,17 +196,19 @@ export class GroupMemory<V> implements Tenant {
   }
 
   get newExcess (): number { return this.#main.newExcess }
+  get hotExcess (): number { return this.hotBytes - this.bytes * HOT_SHARE }
 
-  nextUse (isNew: boolean): number {
+  nextUse (going: Going): number {
     const spare = this.#spare
     if (spare.items > 0) return Math.min(spare.nextUse(true), spare.nextUse(false)) - FIRST_TO_GO
-    const nextUse = this.#main.nextUse(isNew)
-    return isNew ? nextUse : Math.min(nextUse, this.#hot?.oldestUse ?? Infinity, this.#standIns.oldestUse)
+    if (going === 'new') return this.#main.nextUse(true)
+    return Math.min(going === 'copies' ? Infinity : this.#main.nextUse(false), this.#hot?.oldestUse ?? Infinity, this.#standIns.oldestUse)
   }
 
-  evictNext (isNew: boolean): void {
+  evictNext (going: Going): void {
     if (this.#dropSpare()) return
-    const nextUse = this.nextUse(isNew)
+    const isNew = going === 'new'
+    const nextUse = this.nextUse(going)
     const store = isNew ? undefined : [this.#hot, this.#standIns].find(store => store?.oldestUse === nextUse)
     if (store === undefined) this.#main.evictNext(isNew)
     else store.evictOldest()
@@ -641,7 +643,7 @@ export class GroupMemory<V> implements Tenant {
     while (this.allBytes + bytes > this.#maxBytes) {
       if (this.#dropSpare()) continue
       const hot = this.#hot !== undefined && this.#hot.items > 0 ? this.#hot : this.#standIns
-      if (hot.items > 0 && this.hotBytes > this.bytes * HOT_SHARE) hot.evictOldest()
+      if (hot.items > 0 && this.hotExcess > 0) hot.evictOldest()
       else if (decoded === undefined || !this.#main.dropDecoded(decoded)) this.#main.evictOldest()
     }
     this.#node?.makeRoom(bytes)

@@ -2,16 +2,21 @@
 
 import { Arena } from './arena.js'
 
+/** Which entries are to go next: copies of other members' values, new entries, or any but new ones. */
+export type Going = 'copies' | 'new' | 'others'
+
 /** What this needs of a group. */
 export interface Tenant {
   /** All that it holds. */
   readonly allBytes: number
   /** Bytes that new entries take beyond their share; below 0 = they have room left. */
   readonly newExcess: number
-  /** {@link NodeMemory.uses} when that was last used which is to go next of new entries, or of all others; Infinity = there is none. Below 0 for what goes before all these. */
-  nextUse (isNew: boolean): number
+  /** The same of copies. */
+  readonly hotExcess: number
+  /** {@link NodeMemory.uses} when that was last used which is to go next of these; Infinity = there is none. Below 0 for what goes before all these. */
+  nextUse (going: Going): number
   /** Drops that. */
-  evictNext (isNew: boolean): void
+  evictNext (going: Going): void
   /** Lets go of all that it holds, without freeing it in the arena that it had, and uses this one from now on. */
   beginAnew (arena: Arena): void
 }
@@ -81,27 +86,27 @@ export class NodeMemory {
   makeRoom (bytes: number, before = Infinity): boolean {
     while (this.bytes + bytes > this.maxBytes) {
       // counted over all groups: one that is asked for new keys only would hold on to a share of its room for them
-      const isNew = this.#newExcess > 0
-      if (!this.#evictNext(isNew, before) && !this.#evictNext(!isNew, before)) return false
+      let [newExcess, hotExcess] = [0, 0]
+      for (const tenant of this.#tenants) {
+        newExcess += tenant.newExcess
+        hotExcess += tenant.hotExcess
+      }
+      if (hotExcess > 0 && this.#evictNext('copies', before)) continue
+      if (newExcess > 0 && this.#evictNext('new', before)) continue
+      if (!this.#evictNext('others', before) && !this.#evictNext('new', before)) return false
     }
     return true
   }
 
-  get #newExcess (): number {
-    let sum = 0
-    for (const { newExcess } of this.#tenants) sum += newExcess
-    return sum
-  }
-
   /** @returns whether there was anything to drop */
-  #evictNext (isNew: boolean, before: number): boolean {
+  #evictNext (going: Going, before: number): boolean {
     let victim: Tenant | undefined
     let least = before
     for (const tenant of this.#tenants) {
-      const use = tenant.nextUse(isNew)
+      const use = tenant.nextUse(going)
       if (use < least) [victim, least] = [tenant, use]
     }
-    victim?.evictNext(isNew)
+    victim?.evictNext(going)
     return victim !== undefined
   }
 }

@@ -245,7 +245,7 @@ export class LocalLoader<V> {
           const value = valueOf(key, i)
           if (isError(value)) throw new LoadError({ group: this.#init.group, key, cause: value })
           if (this.#breather.isDue) await this.#breather.breath()
-          waiting.begin(this.#encode(key, value, said.get(key) ?? {}, run))
+          waiting.begin(this.#encode(key, value, said.get(key) ?? {}, run, keys.length))
           brought++
         } catch (err) {
           failure = err
@@ -289,15 +289,15 @@ export class LocalLoader<V> {
     }
   }
 
-  /** To be called when the {@link Breather} has room. */
-  #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun): Loaded {
+  /** To be called when the {@link Breather} has room. @param keys - how many the run has loaded: they share its time */
+  #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun, keys = 1): Loaded {
     const { group, encoder, settings, random, clock } = this.#init
     const bytes = this.#breather.work(() => {
       // nobody wants it any more
       if (run.abortedWith !== undefined) throw new LoadError({ group, key, cause: run.abortedWith })
       return encoder.encode(key, value)
     })
-    return { bytes, ttl: jittered(ttl ?? settings.ttl, random), tags, isForNow: ttl === 0, took: clock.now() - run.begin }
+    return { bytes, ttl: jittered(ttl ?? settings.ttl, random), tags, isForNow: ttl === 0, took: (clock.now() - run.begin) / keys }
   }
 
   #asLoadError (key: string): (cause: unknown) => never {

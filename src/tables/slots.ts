@@ -228,18 +228,9 @@ export class UseOrder {
     return slotAt(this.#newer[list] as number)
   }
 
-  newestOf (list: number): number | undefined {
-    return slotAt(this.#older[list] as number)
-  }
-
   /** The slot of the same list that was used next after another one. */
   after (slot: number): number | undefined {
     return slotAt(this.#newer[LISTS + slot] as number)
-  }
-
-  /** The one that was used next before it. */
-  before (slot: number): number | undefined {
-    return slotAt(this.#older[LISTS + slot] as number)
   }
 
   /** @returns a slot that is not in use, as the one used last: the next number if all that there were are in use */

@@ -3,7 +3,7 @@ import { GroupMemory } from '../../../src/cache/group-memory.js'
 import { NodeMemory } from '../../../src/cache/node-memory.js'
 import { messagePack } from '../../../src/codec/message-pack.js'
 import { FakeClock } from '../../support/fake-clock.js'
-import { KEEP, content, cost, start } from './cache-fixture.js'
+import { KEEP, content, cost, start, underLease } from './cache-fixture.js'
 
 const COST = cost('key 100', 10)
 const keys = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
@@ -65,12 +65,15 @@ describe('a full cache', () => {
   })
 
   it('takes several uses at a time for one: they say nothing of the next hour', () => {
-    const { cache, owned } = filled([])
-    for (const key of keys(700, 200)) {
+    const used = keys(50, 900)
+    const { cache, owned } = filled(used)
+    for (const key of used) owned(key)
+    const shown = keys(700, 200)
+    shown.forEach((key, i) => {
       cache.storeOwned(key, content(), KEEP)
-      for (let use = 0; use < 5; use++) owned(key)
-      expect(owned('key 199') !== undefined).to.equal(true)
-    }
+      for (const again of shown.slice(Math.max(0, i - 2), i)) owned(again)
+    })
+    expect(used.filter(key => !cache.has(key))).to.deep.equal([])
   })
 
   it('lets go of what is too old for any use before anything else', () => {
@@ -200,6 +203,20 @@ describe('a full cache whose values were all wanted more than once', () => {
     })
   }
 
+  it('hands over what was used last before older new values, also when it has just spared another one', () => {
+    const { cache, owned, pass, useOften } = proven()
+    useOften('popular')
+    pass(95)
+    cache.storeOwned('new', content(), KEEP)
+    pass(1)
+    const last = 'key 10300'
+    owned(last)
+    pass(6)
+    const order = Array.from(cache.keys(false), ({ key }) => key)
+    expect(order).to.include.members(['popular', 'new', last])
+    expect(order.indexOf(last)).to.be.below(order.indexOf('new'))
+  })
+
   it('does not take a key for popular that is only written', () => {
     const { cache, pass, outlasts } = proven()
     for (let write = 0; write < 10; write++) {
@@ -234,5 +251,14 @@ describe('groups that are full together', () => {
     for (const key of keys(700, 200)) used.storeOwned(key, content(), KEEP)
     expect(keys(75).filter(key => !used.has(key))).to.deep.equal([])
     expect(node.bytes).to.be.at.most(node.maxBytes)
+  })
+
+  it('do not let copies drive out what they own, in whichever it is', () => {
+    const node = new NodeMemory(90 * COST, 0)
+    const group = (): GroupMemory<unknown> => new GroupMemory({ clock: new FakeClock(), maxBytes: 1e9, node, hot: { maxItems: 1_000, ttl: 1_000 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 })
+    const [own, copies] = [group(), group()]
+    for (const key of keys(90)) own.storeOwned(key, content(), KEEP)
+    for (const key of keys(700)) copies.storeCopy(key, content(), underLease())
+    expect([own.items, copies.hotItems]).to.deep.equal([79, 11])
   })
 })

@@ -38,6 +38,17 @@ describe('keys for one call of a loader', () => {
     expect(await calls([['a'], [], [], [], [], ['late']])).to.deep.equal([['a'], ['late']])
   })
 
+  it('share its time, so that the values of a long list are not kept as if each had been slow to load', async () => {
+    const clock = new FakeClock()
+    const settings = groupSettings<string>({ loadMany: keys => { clock.jump(200); return keys } })
+    const loader = new LocalLoader<string>({
+      cluster: '', group: 'keys', settings, encoder: new Encoder('keys', settings), clock, random: () => 0, isOwner: () => true, waiting: () => undefined, previous: () => undefined, gets: () => 0
+    })
+    const loads = Promise.all(['a', 'b', 'c', 'd'].map(key => loader.load(key, new Cancellation())))
+    await clock.advance(1)
+    expect((await loads).map(({ took }) => took)).to.deep.equal([50, 50, 50, 50])
+  })
+
   it('are gathered for one round where there is no other member', async () => {
     expect(await calls([['a', 'b'], ['late']], { isAlone: true })).to.deep.equal([['a', 'b'], ['late']])
   })

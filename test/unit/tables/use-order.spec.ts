@@ -24,12 +24,11 @@ describe('slots in the order of use', () => {
         } else order.leave(model.splice(at, 1)[0] ?? -1)
         most = Math.max(most, model.length)
         expect(new Set(model).size).to.equal(model.length)
-        expect([order.size, order.oldest, order.newestOf(0)]).to.deep.equal([model.length, model[0], model.at(-1)])
+        expect([order.size, order.oldest]).to.deep.equal([model.length, model[0]])
         // as texts: to compare lists takes chai a hundred times as long
         expect(walk(order.oldest, slot => order.after(slot)).join()).to.equal(model.join())
         expect(Math.max(...model, -1)).to.be.lessThan(Math.max(most, 1))
       }
-      expect(walk(order.newestOf(0), slot => order.before(slot))).to.deep.equal(model.reverse())
     }))
   })
 })
