@@ -1,5 +1,5 @@
 // How soon members notice: five real processes on loopback, one of which is killed, frozen and continued, or stopped.
-// Whether one that only stands still is held dead, how soon fifty nodes are one cluster, and what an idle one costs.
+// Whether one that only stands still is held dead, how soon eighty nodes are one cluster, and what an idle one costs.
 // bench/memberlist.ts does the same with hashicorp/memberlist.
 //
 //   npm run build && node --import tsx bench/membership.ts [--rounds 10] [--only kill,freeze,stop,stall,form,idle]
@@ -13,7 +13,8 @@ import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { createGroupcache, host } from 'groupcache'
+import { bootstrap, createGroupcache, host } from 'groupcache'
+import { freePorts } from '../examples/free-ports.js'
 import { until } from '../test/support/until.js'
 import { endWorkers, startWorkers } from '../test/support/worker-process.js'
 import { STALL, printShares, printTimes } from './membership-figures.js'
@@ -95,21 +96,24 @@ const FLEETS: Record<string, () => Promise<Record<string, number>>> = { kill, fr
 
 // ---- many nodes ----
 
-interface Nodes { processes: number, each: number }
+/** @param seedPort - where the first node listens, which all others are told of; absent = they find each other by mDNS */
+interface Nodes { processes: number, each: number, seedPort?: number }
+interface Run extends Nodes { cluster: string, isFirst: boolean }
 
 /** In a process of its own: starts nodes when told to, tells when all see all, and what it uses meanwhile. */
-async function runNodes (cluster: string, each: number, total: number): Promise<void> {
+async function runNodes ({ cluster, processes, each, seedPort, isFirst }: Run): Promise<void> {
   process.send?.('ready')
   await once(process, 'message')
-  const nodes = await Promise.all(Array.from({ length: each }, () => createGroupcache({ cluster, discovery: [host()], listen: ['/ip4/127.0.0.1/tcp/0'] })))
-  await Promise.all(nodes.map(node => node.ready({ members: total })))
+  const at = (port = 0): string[] => [`/ip4/127.0.0.1/tcp/${port}`]
+  const nodes = await Promise.all(Array.from({ length: each }, (_, i) => createGroupcache({ cluster, discovery: [seedPort === undefined ? host() : bootstrap(at(seedPort))], listen: at(isFirst && i === 0 ? seedPort : 0) })))
+  await Promise.all(nodes.map(node => node.ready({ members: processes * each, signal: AbortSignal.timeout(3 * DEADLINE.timeout) })))
   process.send?.('formed')
   process.on('message', () => { process.send?.(process.cpuUsage()) })
 }
 
-async function withNodes<T> ({ processes, each }: Nodes, work: (ask: () => Promise<NodeJS.CpuUsage[]>, formed: number) => T | Promise<T>): Promise<T> {
+async function withNodes<T> (nodes: Nodes, work: (ask: () => Promise<NodeJS.CpuUsage[]>, formed: number) => T | Promise<T>): Promise<T> {
   const cluster = randomUUID()
-  const children = Array.from({ length: processes }, () => fork(fileURLToPath(import.meta.url), ['--run', JSON.stringify({ cluster, each, total: processes * each })], { execArgv: ['--import', 'tsx'] }))
+  const children = Array.from({ length: nodes.processes }, (_, i) => fork(fileURLToPath(import.meta.url), ['--run', JSON.stringify({ ...nodes, cluster, isFirst: i === 0 })], { execArgv: ['--import', 'tsx'] }))
   const all = (): Promise<unknown[]> => Promise.all(children.map(async child => (await once(child, 'message') as unknown[])[0]))
   try {
     await all()
@@ -129,8 +133,11 @@ async function withNodes<T> ({ processes, each }: Nodes, work: (ask: () => Promi
 }
 
 async function form (): Promise<void> {
-  const took = await withNodes({ processes: 10, each: 5 }, (_ask, formed) => formed)
-  console.log(`50 nodes in 10 processes see each other after   ${(took / 1_000).toFixed(1)} s`)
+  const [seedPort] = await freePorts(1) as [number]
+  for (const [by, seed] of [['one seed', { seedPort }], ['mDNS', {}]] as const) {
+    const took = await withNodes({ processes: 4, each: 20, ...seed }, (_ask, formed) => formed)
+    console.log(`80 nodes in 4 processes see each other after ${(took / 1_000).toFixed(1)} s, by ${by}`)
+  }
 }
 
 async function idle (): Promise<void> {
@@ -150,8 +157,7 @@ const ALONE: Record<string, () => Promise<void>> = { form, idle, stall }
 // ---- the run ----
 
 if (values.run !== undefined) {
-  const { cluster, each, total } = JSON.parse(values.run) as { cluster: string, each: number, total: number }
-  await runNodes(cluster, each, total)
+  await runNodes(JSON.parse(values.run) as Run)
 } else {
   for (const name of values.only.split(',')) {
     await ALONE[name]?.()

@@ -33,20 +33,26 @@ export class Concurrency {
   readonly #limit: number
   #running = 0
   readonly #waiting: Array<() => void> = []
+  readonly #urgent: Array<() => void> = []
 
   constructor (limit: number) {
     this.#limit = limit
   }
 
-  /** Runs `work` when there is a place for it. Callers get places in the order in which they came. */
-  async run<T> (work: () => Promise<T>): Promise<T> {
-    if (this.#running >= this.#limit) await new Promise<void>(resolve => { this.#waiting.push(resolve) })
+  /** Some work waits for a place. */
+  get isCrowded (): boolean {
+    return this.#waiting.length + this.#urgent.length > 0
+  }
+
+  /** Runs `work` when there is a place for it. Callers get places in the order in which they came, urgent ones before all others. */
+  async run<T> (work: () => Promise<T>, isUrgent = false): Promise<T> {
+    if (this.#running >= this.#limit) await new Promise<void>(resolve => { (isUrgent ? this.#urgent : this.#waiting).push(resolve) })
     else this.#running++
     try {
       return await work()
     } finally {
       // the place passes to the next piece of work, so the number of those running stays
-      const next = this.#waiting.shift()
+      const next = this.#urgent.shift() ?? this.#waiting.shift()
       if (next === undefined) this.#running--
       else next()
     }

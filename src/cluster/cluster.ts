@@ -119,6 +119,7 @@ export class Cluster {
       connectionManager: components.connectionManager,
       events: components.events,
       addressesOf: peer => this.#addressesOf(peer.toString()),
+      isMember: id => this.view.has(id),
       isRefused: id => this.core.network.peer(id).isRefused,
       log
     })
@@ -439,6 +440,7 @@ function createGossip ({ dialler, network, view, exchange, pubsub, topic, mayPub
       },
       connect: id => dialler.tryConnect(view.peerId(id)),
       isConnected: id => dialler.isConnected(view.peerId(id)),
+      isCrowded: () => dialler.isCrowded,
       unreached: id => network.reach.unreached(id),
       ping: (id, timeout) => network.ping(id, timeout),
       pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)

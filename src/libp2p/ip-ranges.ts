@@ -22,7 +22,9 @@ function ranges (...all: string[]): BlockList {
 }
 
 export function isLoopback (address: Multiaddr): boolean {
-  return isIn(address, LOOPBACK)
+  const [first] = address.getComponents()
+  // a look-up in ranges takes some microseconds, and host() asks for each address that it hears
+  return first?.name === 'ip4' ? first.value?.startsWith('127.') === true : isIn(address, LOOPBACK)
 }
 
 /** Loopback included. */

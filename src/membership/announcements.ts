@@ -10,10 +10,20 @@ import type { MemberRecord } from './member-record.js'
 const ASK_ON_AFTER = 200
 /** Milliseconds after which the node tells the others of itself: new members may not know it. Gossip links take a moment to form. */
 const ANNOUNCE_AFTER = 1_000
+/**
+ * Where many members start at once, each learns of new ones all the time, and what it tells costs each other member a signature to check. So for each member beyond a few
+ * it rests for so many milliseconds before it tells the same again, and before it asks on.
+ */
+const REST_PER_MEMBER = { telling: 400, asking: 30 }
+const FEW_MEMBERS = 8
+/** Tables are swapped by then anyway. */
+const MAX_REST = 30_000
 
 export interface AcquaintanceInit {
   timers: Timers
   random: () => number
+  /** How many members there are. */
+  size: () => number
   /** Asks a random member whom it knows. */
   ask: () => void
   /** Tells everybody of this node. */
@@ -24,6 +34,8 @@ export class Acquaintance {
   readonly #init: AcquaintanceInit
   #isAskingOn = false
   #isAnnouncing = false
+  /** The rest after an announcement; `isDue` = there is another one to make then. */
+  #rest: { isDue: boolean } | undefined
 
   constructor (init: AcquaintanceInit) {
     this.#init = init
@@ -32,7 +44,8 @@ export class Acquaintance {
   /** A member was heard of that was not known here. */
   spread (): void {
     this.#askOn()
-    this.announce()
+    if (this.#rest === undefined) this.announce()
+    else this.#rest.isDue = true
   }
 
   announce (): void {
@@ -43,19 +56,36 @@ export class Acquaintance {
       this.#isAnnouncing = false
       tell()
       ask()
+      this.#takeRest()
     })
+  }
+
+  #takeRest (): void {
+    const ms = this.#restFor('telling')
+    const rest = this.#rest = ms === 0 ? undefined : { isDue: false }
+    if (rest === undefined) return
+    this.#init.timers.after(ms, () => {
+      if (this.#rest !== rest) return
+      this.#rest = undefined
+      if (rest.isDue) this.announce()
+    })
+  }
+
+  #restFor (what: keyof typeof REST_PER_MEMBER): number {
+    return Math.min(MAX_REST, REST_PER_MEMBER[what] * Math.max(0, this.#init.size() - FEW_MEMBERS))
   }
 
   /** The timers were cleared. */
   stop (): void {
     this.#isAskingOn = this.#isAnnouncing = false
+    this.#rest = undefined
   }
 
   #askOn (): void {
     const { timers, random, ask } = this.#init
     if (this.#isAskingOn) return
     this.#isAskingOn = true
-    timers.after(ASK_ON_AFTER * (0.5 + random()), () => {
+    timers.after((ASK_ON_AFTER + this.#restFor('asking')) * (0.5 + random()), () => {
       this.#isAskingOn = false
       ask()
     })

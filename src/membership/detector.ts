@@ -22,7 +22,7 @@ export const TIMINGS: Readonly<Record<TimingPreset, Timing>> = {
 }
 
 export interface DetectorInit {
-  transport: Pick<MembershipTransport, 'ping' | 'pingBy' | 'isConnected'>
+  transport: Pick<MembershipTransport, 'ping' | 'pingBy' | 'isConnected' | 'isCrowded'>
   clock: Clock
   timers: Timers
   random: () => number
@@ -60,15 +60,15 @@ export class Detector {
   async probe (id: string): Promise<void> {
     if (this.#probing.has(id)) return
     this.#probing.add(id)
-    const { clock, timing, onAnswer, onSilence } = this.#init
+    const { clock, timing, transport, onAnswer, onSilence } = this.#init
     const timeout = timing.probeTimeout * this.health.multiplier
     const due = clock.now() + timeout
     const isHeard = await this.#isHeard(id, timeout)
     this.#probing.delete(id)
     if (isHeard) {
       onAnswer(id)
-    } else if (this.awake.wasLate(due)) {
-      // its answer may be waiting to be read
+    } else if (this.awake.wasLate(due) || (transport.isCrowded?.() === true && transport.isConnected(id))) {
+      // its answer may be waiting to be read, after a stall or behind handshakes. A connection that stays silent is cut, so this ends
       this.health.worse()
     } else {
       onSilence(id)

@@ -62,7 +62,7 @@ export class Membership {
     this.#verdicts = new Verdicts({ self: init.self.id, clock, table: this.#table, detector: this.#detector, notices, strangers, timing, publish, log, onChange: change => { this.#onChange(change) } })
     this.#redialler = new Redialler({ transport, timers, random, interval: timing.redialInterval, dead: () => this.#table.met().flatMap(({ state, id }) => state === 'dead' ? id : []) })
     this.#refutations = new Refutations({ timers, contradict: incarnation => { this.#contradict(incarnation) } })
-    this.#acquaintance = new Acquaintance({ timers, random, ask: () => { this.#exchangeWithOne() }, tell: () => { if (this.#mayBeUnknown()) publish(this.#self) } })
+    this.#acquaintance = new Acquaintance({ timers, random, size: () => this.#table.presentCount, ask: () => { this.#exchangeWithOne() }, tell: () => { if (this.#mayBeUnknown()) publish(this.#self) } })
     this.#connector = this.#newConnector()
   }
 

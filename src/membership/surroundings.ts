@@ -15,6 +15,8 @@ export interface MembershipTransport {
   /** Connects, unless connected; 'refused' = its host answers that nothing listens there, or that it is somebody else. */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean
+  /** This process has more connections to make than it has time for. Absent = never. */
+  isCrowded? (): boolean
   /** A connection could not be made: whether other members hear that one. See {@link Reach.unreached}. */
   unreached (id: string): Promise<Hearsay>
   /** Whether a member answers within `timeout` milliseconds. Never rejects. */

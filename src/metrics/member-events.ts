@@ -35,8 +35,8 @@ export class MemberEvents {
   readonly #dead = new Map<string, Dead>()
   /** Members that joined with weight 0 and have not yet replaced a member that had keys, by id. */
   readonly #newcomers = new Map<string, Newcomer>()
-  /** By id, the last place that each member had. */
-  readonly #places = new Map<string, string>()
+  /** By id, the last place that each member had: one that is about to leave holds it no more. */
+  readonly #places = new Map<string, { readonly place: string, isHeld: boolean }>()
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -58,7 +58,7 @@ export class MemberEvents {
   /** @returns whom a member replaces that came */
   note (kind: MemberEvent['kind'], { name, id, weight = 1 }: { name: string, id: string, weight?: number }): Replaced | undefined {
     const at = this.#clock.now()
-    const place = this.#places.get(id) ?? name
+    const place = this.#places.get(id)?.place ?? name
     this.#places.delete(id)
     this.#newcomers.delete(id)
     // one that has left in order, and is back under its name, takes its own place
@@ -84,11 +84,13 @@ export class MemberEvents {
   onRing (id: string, place: string | undefined, isSelf = false): Replaced | undefined {
     const newcomer = this.#newcomers.get(id)
     if (place === undefined) {
+      const last = this.#places.get(id)
+      if (last !== undefined) last.isHeld = false
       // this member is not told that it has joined
       if (isSelf && newcomer === undefined) this.#newcomers.set(id, { at: this.#startedAt, hasPlace: false })
       return undefined
     }
-    this.#places.set(id, place)
+    this.#places.set(id, { place, isHeld: true })
     const hasWaited = newcomer?.hasPlace === false
     const isNewPlace = hasWaited && place === id
     const replaced = this.#forget([...this.#dead.values()].find(dead => dead.place === place) ?? (isNewPlace ? this.#firstDead(true) : undefined))
@@ -98,7 +100,7 @@ export class MemberEvents {
   }
 
   #died (dead: Dead): void {
-    if ([...this.#places.values()].includes(dead.place)) return
+    if ([...this.#places.values()].some(({ place, isHeld }) => isHeld && place === dead.place)) return
     const [early] = [...this.#newcomers].find(([, { at, hasPlace }]) => hasPlace && dead.at - at < NOTICED_WITHIN) ?? []
     if (early === undefined) this.#dead.set(dead.name, dead)
     else this.#newcomers.delete(early)

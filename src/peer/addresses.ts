@@ -6,6 +6,7 @@ import { CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, mu
 import { networkInterfaces } from 'node:os'
 import { fromString } from 'uint8arrays/from-string'
 import { messageOf, show } from '../errors.js'
+import { putLast } from '../limits.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -74,10 +75,18 @@ export function memberAddresses (texts: readonly string[], id: string): Multiadd
   })
 }
 
+/** The peer ids that were read last, by their text. Each table and each round of mDNS names all members again, and to read an id and write it takes a tenth of a millisecond. */
+const parsed = new Map<string, PeerId>()
+const MAX_PARSED = 256
+
 /** @returns undefined for what is no peer id */
 export function parsePeerId (text: string): PeerId | undefined {
+  const known = parsed.get(text)
+  if (known !== undefined) return known
   try {
-    return peerIdFromString(text)
+    const peerId = peerIdFromString(text)
+    if (ED25519_TEXT.test(text)) putLast(parsed, peerId.toString(), peerId, MAX_PARSED)
+    return peerId
   } catch {
     return undefined
   }
@@ -91,6 +100,7 @@ const ED25519_BYTES = 38
 
 /** Whether this is the text of a peer id, as libp2p itself writes it: there are several, and one peer is not to be taken for two. */
 export function isPeerIdText (text: string): boolean {
+  if (parsed.has(text)) return true
   // nearly all are such; there is one text for these bytes, and to make a key of them and write it again takes three times as long
   if (ED25519_TEXT.test(text)) {
     const bytes = fromString(text, 'base58btc')

@@ -2,7 +2,8 @@
 
 import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../constants.js'
 import { ConnectionLostError, HandshakeRefusedError, PeerUnreachableError } from '../errors.js'
-import { firstOf } from '../flight/abort-signal.js'
+import { dialTurns } from './dial-turns.js'
+import { firstOf, untilAborted } from '../flight/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from './addresses.js'
 import { hangUp } from '../libp2p/yamux.js'
 import { isHangUp, isRefusal, refusalReason, withoutOwnAnswers } from '../libp2p/error-texts.js'
@@ -10,6 +11,7 @@ import { isIn, isLoopback, isPrivate } from '../libp2p/ip-ranges.js'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { putLast } from '../limits.js'
+import type { DialTurns } from './dial-turns.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -22,8 +24,12 @@ export interface DiallerInit {
   events: Pick<TypedEventTarget<Libp2pEvents>, 'addEventListener' | 'removeEventListener'>
   /** Where a member was last known to listen, peer id included. libp2p forgets addresses after an hour, we do not. */
   addressesOf: (peer: PeerId) => readonly Multiaddr[]
+  /** Addresses, and peers that are no members and were never met, are dialled first: meanwhile two members own their keys. @default each is a member */
+  isMember?: (id: string) => boolean
   /** Whether this node has nothing to do with a peer, for what it did. */
   isRefused?: (id: string) => boolean
+  /** @default those of the process */
+  turns?: DialTurns
   log: Logger
 }
 
@@ -41,15 +47,24 @@ export interface OpenStreamOptions extends AbortOptions {
 export class Dialler {
   readonly #init: DiallerInit
   readonly #order = new DialOrder()
+  readonly #turns: DialTurns
 
   /** By peer id, where its last connection led to, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
   /** By peer id, why the last attempt that failed did so. At most MAX_MEMBERS. */
   readonly #obstacles = new Map<string, Obstacle>()
+  /** By peer id, the connection that is being made: once for all who want it. */
+  readonly #underWay = new Map<string, Promise<Connection>>()
 
   constructor (init: DiallerInit) {
     this.#init = init
+    this.#turns = init.turns ?? dialTurns
     init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => { putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS) })
+  }
+
+  /** See {@link DialTurns.isCrowded}. */
+  get isCrowded (): boolean {
+    return this.#turns.isCrowded
   }
 
   /**
@@ -58,15 +73,16 @@ export class Dialler {
    * @throws HandshakeRefusedError when somebody is there, who is not to be connected to
    */
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
-    const timeout = AbortSignal.timeout(CONNECT_TIMEOUT)
-    const until = either(timeout, signal)
-    if (!isPeerId(target)) return this.#dial(target, dial => dial(target, until))
-    const id = target.toString()
-    if (this.#init.isRefused?.(id) === true) {
-      this.#noteFailure(target, 'own refusal')
-      throw new PeerUnreachableError(id, 'it is refused for a while, for what it sent')
+    if (!isPeerId(target)) {
+      const dialAddress = (): Promise<Connection> => this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
+      return untilAborted(signal, this.#turns.run(dialAddress, true))
     }
-    return this.#connectionTo(target) ?? this.#firstConnectionTo(target, until)
+    const id = target.toString()
+    const connection = this.#openTo(target)
+    if (connection !== undefined) return connection
+    let underWay = this.#underWay.get(id)
+    if (underWay === undefined) this.#underWay.set(id, underWay = this.#firstConnectionTo(target).finally(() => { this.#underWay.delete(id) }))
+    return untilAborted(signal, underWay)
   }
 
   /**
@@ -152,26 +168,35 @@ export class Dialler {
    * cut, that one waits on after it was mended, and whoever shared it would take the peer for unreachable. It is not
    * called off: if both sides did that, having dialled at once, none of the two connections would be left.
    */
-  async #firstConnectionTo (peer: PeerId, signal: AbortSignal): Promise<Connection> {
-    const { events, addressesOf, self } = this.#init
-    const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
-    const host = this.#hosts.get(peer.toString())
-    // it was there a moment ago, and nothing listens there any more: its other addresses may be of networks that this host is not on, and silent
-    const isGone = (address: Multiaddr, err: unknown): boolean => hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
+  async #firstConnectionTo (peer: PeerId): Promise<Connection> {
+    const { events, isMember } = this.#init
     const first = Promise.withResolvers<Connection>()
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
       if (connection.direction === 'inbound' && connection.remotePeer.equals(peer)) first.resolve(connection)
     }
     events.addEventListener('connection:open', onOpen)
-    this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)).then(first.resolve, (err: unknown) => {
-      if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
-      this.#noteFailure(peer, isHangUp(err) ? 'hang-up' : 'network')
-      first.reject(err)
-    })
+    const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
+    this.#turns.run(async () => this.#openTo(peer) ?? this.#dialPeer(peer), isStranger).then(first.resolve, first.reject)
     try {
       return await first.promise
     } finally {
       events.removeEventListener('connection:open', onOpen)
+    }
+  }
+
+  async #dialPeer (peer: PeerId): Promise<Connection> {
+    const { addressesOf, self } = this.#init
+    const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
+    const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
+    const host = this.#hosts.get(peer.toString())
+    // it was there a moment ago, and nothing listens there any more: its other addresses may be of networks that this host is not on, and silent
+    const isGone = (address: Multiaddr, err: unknown): boolean => hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
+    try {
+      return await this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone))
+    } catch (err) {
+      if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
+      this.#noteFailure(peer, isHangUp(err) ? 'hang-up' : 'network')
+      throw err
     }
   }
 
@@ -182,6 +207,14 @@ export class Dialler {
       const reason = refusalReason(err)
       throw reason === undefined ? withoutOwnAnswers(err, this.#init.self) : new HandshakeRefusedError(who.toString(), reason, err)
     }
+  }
+
+  /** The connection that there is to a peer. @throws PeerUnreachableError when this node refuses the peer */
+  #openTo (peer: PeerId): Connection | undefined {
+    const id = peer.toString()
+    if (this.#init.isRefused?.(id) !== true) return this.#connectionTo(peer)
+    this.#noteFailure(peer, 'own refusal')
+    throw new PeerUnreachableError(id, 'it is refused for a while, for what it sent')
   }
 
   #connectionTo (peer: PeerId): Connection | undefined {
@@ -256,6 +289,7 @@ export class DialOrder {
 
   /** Sorts addresses by how likely they lead anywhere, the best first. */
   sort (addresses: readonly Multiaddr[]): Multiaddr[] {
+    if (addresses.length < 2) return [...addresses]
     const own = networksOf(this.#interfaces)
     return addresses.map(address => ({ address, rank: rank(address, own) })).sort((a, b) => a.rank - b.rank).map(({ address }) => address)
   }

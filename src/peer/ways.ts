@@ -14,7 +14,7 @@ import type { Logger, PeerId, Stream } from '@libp2p/interface'
 export interface WaysInit {
   /** See {@link LinkSettings.protocols}. */
   protocols: string[]
-  dialler: Pick<Dialler, 'openStream'>
+  dialler: Pick<Dialler, 'openStream'> & Partial<Pick<Dialler, 'isCrowded'>>
   reach: Pick<Reach, 'way' | 'hearers' | 'isApart'>
   /** Undefined = this node goes round nobody. */
   relay: Pick<Relay, 'open'> | undefined
@@ -52,11 +52,15 @@ export class Ways {
     const direct = dialler.openStream(peer, protocols, { timeout }).then((stream): Way => ({ stream }))
     const outcome = direct.then(() => 'open' as const, (err: unknown) => FINAL.has((err as Error).name) ? 'final' as const : 'failed' as const)
     const isKnown = reach.way(id) !== undefined
-    const soon = isKnown ? 'late' : await within(clock, PATIENCE, outcome, () => 'late' as const)
+    const wait = (): Promise<Awaited<typeof outcome> | 'late'> => within(clock, PATIENCE, outcome, () => 'late' as const)
+    let soon = isKnown ? 'late' : await wait()
+    const isSlow = soon === 'late' && !isKnown
+    // to look for another way asks all members, and has each of them dial
+    if (isSlow) while (soon === 'late' && dialler.isCrowded === true) soon = await wait()
     if (soon === 'open' || soon === 'final') return direct
     const search = { isOver: false }
     const look = (): Promise<Way> => this.#goRound(id, search)
-    const round = soon === 'late' && !isKnown ? this.#looking.run(look) : look()
+    const round = isSlow ? this.#looking.run(look) : look()
     try {
       const way = await Promise.any([direct, round])
       search.isOver = true

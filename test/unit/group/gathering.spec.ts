@@ -46,7 +46,7 @@ describe('keys for one call of a loader', () => {
     })
     const loads = Promise.all(['a', 'b', 'c', 'd'].map(key => loader.load(key, new Cancellation())))
     await clock.advance(1)
-    expect((await loads).map(({ took }) => took)).to.deep.equal([50, 50, 50, 50])
+    expect((await loads).map(loaded => loaded?.took)).to.deep.equal([50, 50, 50, 50])
   })
 
   it('are gathered for one round where there is no other member', async () => {

@@ -24,7 +24,7 @@ interface Started {
   helpers: Map<string, Helper>
 }
 
-function start (ids: string[], timing: Partial<Timing> = {}): Started {
+function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false): Started {
   const clock = new FakeClock()
   const random = seeded(11)
   const [heard, silent, pinged, asked]: [string[], string[], string[], Started['asked']] = [[], [], [], []]
@@ -41,6 +41,7 @@ function start (ids: string[], timing: Partial<Timing> = {}): Started {
     onPeriod: () => { periods++ },
     transport: {
       isConnected: id => connected.has(id),
+      isCrowded: () => isCrowded,
       ping: async (id, timeout) => {
         pinged.push(id)
         const how = behaviour.get(id) ?? {}
@@ -63,6 +64,18 @@ function start (ids: string[], timing: Partial<Timing> = {}): Started {
 const TIMEOUT = TIMINGS.lan.probeTimeout
 
 describe('a probe', () => {
+  it('that is not answered says nothing of the member while this process is behind with its handshakes, as long as they are connected', async () => {
+    const { clock, detector, silent, behaviour, connected } = start(['x', 'a'], {}, true)
+    behaviour.set('x', 'silent')
+    void detector.probe('x')
+    await clock.advance(TIMEOUT)
+    expect([silent, detector.health.multiplier]).to.deep.equal([[], 2])
+    connected.delete('x')
+    void detector.probe('x')
+    await clock.advance(2 * TIMEOUT)
+    expect(silent).to.deep.equal(['x'])
+  })
+
   it('that is answered says that the member is there, and nobody else is asked', async () => {
     const { clock, detector, heard, silent, asked, behaviour } = start(['x', 'a', 'b'])
     behaviour.set('x', { after: 0.4 * TIMEOUT - 1 })

@@ -91,6 +91,15 @@ describe('what a member remembers of the others', () => {
       expect(events.tell().missing.map(({ name }) => name)).to.deep.equal(['dead'])
     })
 
+    it('is an heir that dies before its predecessor has left', () => {
+      events.onRing('old', 'old')
+      events.note('join', asker('heir'))
+      events.onRing('old', undefined)
+      events.onRing('heir', 'old')
+      events.note('fail', { name: 'heir', id: 'heir' })
+      expect(events.missing).to.equal(1)
+    })
+
     it('is nobody once a process has a place that crashed while it waited, and was started again', async () => {
       events.note('fail', one('dead'))
       for (const kind of ['join', 'fail'] as const) events.note(kind, asker('first try'))

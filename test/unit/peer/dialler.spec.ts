@@ -7,8 +7,9 @@ import { TypedEventEmitter } from 'main-event'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CONNECT_TIMEOUT } from '../../../src/constants.js'
 import { ConnectionLostError } from '../../../src/errors.js'
+import { DialTurns } from '../../../src/peer/dial-turns.js'
 import { Dialler } from '../../../src/peer/dialler.js'
-import { FakeClock } from '../../support/fake-clock.js'
+import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { patch } from '../../support/patch.js'
 import { FAR, NEAR } from '../../support/rpc-pair.js'
@@ -114,15 +115,14 @@ describe('a dialler', () => {
       addressesOf: () => addresses,
       log: fakeLog()
     })
+    const begunWith: string[] = []
     for (let i = 0; i < 4; i++) {
-      const patience = new AbortController()
-      const dials = [dialler.connect(FAR, patience.signal), dialler.connect(FAR, patience.signal)].map(rejection)
-      patience.abort()
-      await Promise.all(dials)
+      tried.length = 0
+      await dialled(() => Promise.all([dialler.connect(FAR), dialler.connect(FAR)].map(rejection)))
+      begunWith.push(tried[0] as string)
     }
-    expect(tried.filter((_, i) => i % 2 === 0), 'two that share a dial').to.deep.equal(tried.filter((_, i) => i % 2 === 1))
     const [a, b, c] = addresses.map(String) as [string, string, string]
-    expect(tried.filter((_, i) => i % 2 === 0)).to.deep.equal([b, c, a, b])
+    expect(begunWith).to.deep.equal([b, c, a, b])
   })
 
   it('gives each address of a peer its turn, and those that were merely late another one: a dead one in front does not cost the peer', async () => {
@@ -259,5 +259,66 @@ describe('what kept a dialler from a peer', () => {
       refused.clear()
       expect(dialler.obstacleTo(FAR)).to.equal('own refusal')
     }
+  })
+})
+
+describe('many dials at once', () => {
+  const at = (port: number): Multiaddr => multiaddr(`/ip4/10.0.0.2/tcp/${port}`)
+
+  function crowd (): { dialler: Dialler, clock: FakeClock, begun: string[], end: (index: number) => Promise<void> } {
+    const clock = new FakeClock()
+    const begun: string[] = []
+    const dials: Array<PromiseWithResolvers<Connection>> = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: where => {
+          const dial = Promise.withResolvers<Connection>()
+          begun.push(String(where))
+          dials.push(dial)
+          return dial.promise
+        }
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => [],
+      isMember: id => id === FAR.toString(),
+      turns: new DialTurns(clock),
+      log: fakeLog()
+    })
+    const end = async (index: number): Promise<void> => {
+      dials[index]?.resolve(connectionTo(FAR, 'outbound'))
+      await settled()
+    }
+    return { dialler, clock, begun, end }
+  }
+
+  it('to one peer are one, which goes on when one of its callers leaves', async () => {
+    const { dialler, begun, end } = crowd()
+    const leaving = new AbortController()
+    const [left, stayed] = [rejection(dialler.connect(FAR, leaving.signal)), dialler.connect(FAR)]
+    leaving.abort()
+    await end(0)
+    expect([(await left).name, (await stayed).remotePeer, begun.length]).to.deep.equal(['AbortError', FAR, 1])
+  })
+
+  it('are made four at a time, those to members last', async () => {
+    const { dialler, begun, end } = crowd()
+    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void dialler.connect(target)
+    await settled()
+    expect(begun).to.have.length(4)
+    for (const index of [0, 1, 2]) await end(index)
+    expect(begun.slice(4)).to.deep.equal([NEAR, at(5), FAR].map(String))
+  })
+
+  it('go on behind those that nobody answers, unless the process lacks time', async () => {
+    const { dialler, clock, begun } = crowd()
+    for (let port = 1; port <= 16; port++) void dialler.connect(at(port))
+    await clock.advance(5)
+    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, false])
+    for (let round = 0; round < 19; round++) await clock.sleep(200)
+    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, true])
+    await clock.sleep(200)
+    expect(begun).to.have.length(12)
   })
 })

@@ -14,13 +14,13 @@ const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9
 const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
 
 /** @param heardBy - members that hear the peer @param hearsay - what the others say @param leads - whether the first ones lead streams on */
-function start (direct: () => Promise<Stream>, { heardBy = [], hearsay = 'silent', leads = true }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
+function start (direct: () => Promise<Stream>, { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
   const clock = new FakeClock()
   const apart: string[] = []
   let straight = 0
   const ways = new Ways({
     protocols: ['/rpc/1.1.0'],
-    dialler: { openStream: direct },
+    dialler: { openStream: direct, get isCrowded () { return isCrowded() } },
     reach: {
       way: () => undefined,
       isApart: (id, via) => { apart.push(`${id} ${via}`) },
@@ -57,6 +57,17 @@ describe('the way to a peer', () => {
     expect(isOpen).to.equal(false)
     await silent.clock.advance(1)
     expect((await opening).via).to.equal('b')
+  })
+
+  it('is not looked for elsewhere while dials wait for their turn', async () => {
+    let isCrowded = true
+    const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], isCrowded: () => isCrowded })
+    const openedAt = open().then(() => clock.now())
+    const begin = clock.now()
+    await clock.advance(1_900)
+    isCrowded = false
+    await clock.advance(100)
+    expect(await openedAt - begin).to.equal(2_000)
   })
 
   it('is straight again when the connection works after all', async () => {
