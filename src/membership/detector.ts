@@ -37,6 +37,8 @@ export interface DetectorInit {
 
 /** Part of the probe's time after which others are asked: most answers have come by then, and theirs need as long again. */
 const DIRECT_SHARE = 0.4
+/** Milliseconds after which a crowded process holds a member's silence against it all the same: it may be crowded with dials to the dead. */
+const MAX_EXCUSED = 60_000
 
 export class Detector {
   readonly order: ProbeOrder
@@ -44,6 +46,8 @@ export class Detector {
   readonly awake: AwakeTime
   readonly #init: DetectorInit
   readonly #probing = new Set<string>()
+  /** By id, members that have not answered since this process is crowded. */
+  readonly #excusedSince = new Map<string, number>()
   #periods = 0
 
   constructor (init: DetectorInit) {
@@ -60,19 +64,32 @@ export class Detector {
   async probe (id: string): Promise<void> {
     if (this.#probing.has(id)) return
     this.#probing.add(id)
-    const { clock, timing, transport, onAnswer, onSilence } = this.#init
+    const { clock, timing, onAnswer, onSilence } = this.#init
     const timeout = timing.probeTimeout * this.health.multiplier
     const due = clock.now() + timeout
     const isHeard = await this.#isHeard(id, timeout)
     this.#probing.delete(id)
     if (isHeard) {
+      this.#excusedSince.delete(id)
       onAnswer(id)
-    } else if (this.awake.wasLate(due) || (transport.isCrowded?.() === true && transport.isConnected(id))) {
-      // its answer may be waiting to be read, after a stall or behind handshakes. A connection that stays silent is cut, so this ends
+    } else if (this.awake.wasLate(due) || this.#isExcused(id)) {
+      // its answer may be waiting to be read, after a stall or behind handshakes
       this.health.worse()
     } else {
       onSilence(id)
     }
+  }
+
+  /** A process that is behind with its handshakes cannot tell who is silent. If it gave members up, all would have to connect and catch up once more. */
+  #isExcused (id: string): boolean {
+    const { clock, transport } = this.#init
+    if (transport.isCrowded?.() !== true) {
+      this.#excusedSince.clear()
+      return false
+    }
+    const since = this.#excusedSince.get(id) ?? clock.now()
+    this.#excusedSince.set(id, since)
+    return clock.now() - since < MAX_EXCUSED
   }
 
   #await (ms: number): void {

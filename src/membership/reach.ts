@@ -19,7 +19,7 @@ export interface ReachInit {
   random: () => number
   /** The members, but for this one. */
   others: () => readonly string[]
-  transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'pingBy'>
+  transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'isCrowded' | 'pingBy'>
   /** This node cannot reach a member that `via` reaches. Told once for each member, until the two are connected again. @default nobody is told */
   onApart?: ((id: string, via: string) => void) | undefined
 }
@@ -79,7 +79,7 @@ export class Reach {
 
   /** The members that hear another one, as they answer. Returns what those said that do not. */
   async * hearers (id: string): AsyncGenerator<string, Hearsay> {
-    const { others, random } = this.#init
+    const { others, random, transport } = this.#init
     const known = this.#ways.get(id)
     const members = others().filter(other => other !== id && other !== known).map(other => ({ other, place: random() })).sort((a, b) => a.place - b.place).map(({ other }) => other)
     if (known !== undefined && others().includes(known)) members.unshift(known)
@@ -88,6 +88,8 @@ export class Reach {
     const answered: string[] = []
     const refused: string[] = []
     for (const some of [members.slice(0, isFirst), members.slice(isFirst)]) {
+      // where all members lack time, each would ask all others about all others
+      if (some.length > FIRST_ASKED && transport.isCrowded?.() === true) return 'unknown'
       for await (const { via, said } of asTheyCome(some.map(async via => ({ via, said: await this.#ask(via, id) })))) {
         if (said === 'heard') yield via
         else if (said === 'refused') refused.push(via)

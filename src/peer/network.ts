@@ -158,6 +158,7 @@ export class Network implements Others {
       transport: {
         connect: id => dialler.tryConnect(this.peer(id).peerId),
         isConnected: id => dialler.isConnected(this.peer(id).peerId),
+        isCrowded: () => dialler.isCrowded === true,
         pingBy: (via, id, timeout) => this.peer(via).probe(id, timeout)
       }
     })
@@ -244,7 +245,7 @@ export class Network implements Others {
 
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings {
-  dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect'>
+  dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect'> & Partial<Pick<Dialler, 'isCrowded'>>
   answers: Answers
   /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
   onPeer: (id: string) => Promise<void>

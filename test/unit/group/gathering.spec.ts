@@ -44,7 +44,7 @@ describe('keys for one call of a loader', () => {
     const loader = new LocalLoader<string>({
       cluster: '', group: 'keys', settings, encoder: new Encoder('keys', settings), clock, random: () => 0, isOwner: () => true, waiting: () => undefined, previous: () => undefined, gets: () => 0
     })
-    const loads = Promise.all(['a', 'b', 'c', 'd'].map(key => loader.load(key, new Cancellation())))
+    const loads = Promise.all(['a', 'b', 'c', 'd'].map(async key => loader.load(key, new Cancellation())))
     await clock.advance(1)
     expect((await loads).map(loaded => loaded?.took)).to.deep.equal([50, 50, 50, 50])
   })

@@ -64,13 +64,13 @@ function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false):
 const TIMEOUT = TIMINGS.lan.probeTimeout
 
 describe('a probe', () => {
-  it('that is not answered says nothing of the member while this process is behind with its handshakes, as long as they are connected', async () => {
-    const { clock, detector, silent, behaviour, connected } = start(['x', 'a'], {}, true)
+  it('that is not answered says nothing of the member while this process is behind with its handshakes, for a minute', async () => {
+    const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
     behaviour.set('x', 'silent')
     void detector.probe('x')
     await clock.advance(TIMEOUT)
     expect([silent, detector.health.multiplier]).to.deep.equal([[], 2])
-    connected.delete('x')
+    await clock.advance(60_000)
     void detector.probe('x')
     await clock.advance(2 * TIMEOUT)
     expect(silent).to.deep.equal(['x'])

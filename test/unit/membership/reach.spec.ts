@@ -8,7 +8,7 @@ type Said = 'answers' | 'silent' | 'gone' | 'unheard'
 interface Started { clock: FakeClock, reach: Reach, asked: string[], told: string[], connected: Set<string> }
 
 /** What this node knows of 'x', with other members that say this of it. `connects`: how a dial to each of these ends, where it is not connected. `ofEachOther`: what they say of those. */
-function start (says: Record<string, Said>, connects: Record<string, 'refused' | 'failed'> = {}, ofEachOther: Said = 'gone'): Started {
+function start (says: Record<string, Said>, connects: Record<string, 'refused' | 'failed'> = {}, ofEachOther: Said = 'gone', isCrowded = false): Started {
   const clock = new FakeClock()
   const asked: string[] = []
   const told: string[] = []
@@ -20,6 +20,7 @@ function start (says: Record<string, Said>, connects: Record<string, 'refused' |
     onApart: (id, via) => { told.push(`${id} by ${via}`) },
     transport: {
       isConnected: id => connected.has(id),
+      isCrowded: () => isCrowded,
       connect: async id => connects[id] ?? 'connected',
       pingBy: async (via, id) => {
         if (id !== 'x') return ofEachOther
@@ -39,6 +40,11 @@ describe('a member that refuses a connection', () => {
     expect(await reach.unreached('x')).to.equal('silent')
     expect(asked.sort()).to.deep.equal(['a', 'b', 'c', 'd', 'e'])
     expect(await start({}).reach.unreached('x'), 'with nobody else there').to.equal('silent')
+  })
+
+  it('may be well where this process lacks time, and has asked three of many', async () => {
+    const { reach, asked } = start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`m${i}`, 'gone'])), {}, 'gone', true)
+    expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 3])
   })
 
   it('may be well where another member has no answer from it, and is not refused either: what it sends may be lost', async () => {
