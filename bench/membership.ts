@@ -1,8 +1,8 @@
 // How soon members notice: five real processes on loopback, one of which is killed, frozen and continued, or stopped.
-// Whether one that only stands still is held dead, how soon eighty nodes are one cluster, and what an idle one costs.
+// Whether one that only stands still is held dead, how soon many nodes are one cluster, and what an idle one costs.
 // bench/memberlist.ts does the same with hashicorp/memberlist.
 //
-//   npm run build && node --import tsx bench/membership.ts [--rounds 10] [--only kill,freeze,stop,stall,form,idle]
+//   npm run build && node --import tsx bench/membership.ts [--rounds 10] [--nodes 40] [--only kill,freeze,stop,stall,form,idle]
 //
 // Times are from the signal until the last of the survivors has told of it (its member:fail, member:join or
 // member:leave event, over IPC).
@@ -14,7 +14,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { bootstrap, createGroupcache, host } from 'groupcache'
-import { freePorts } from '../examples/free-ports.js'
+import { freePort } from '../examples/free-ports.js'
 import { until } from '../test/support/until.js'
 import { endWorkers, startWorkers } from '../test/support/worker-process.js'
 import { STALL, printShares, printTimes } from './membership-figures.js'
@@ -24,6 +24,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '10' },
     only: { type: 'string', default: 'kill,freeze,stop,stall,form,idle' },
+    nodes: { type: 'string', default: '40' },
     run: { type: 'string' }
   }
 })
@@ -114,7 +115,12 @@ async function runNodes ({ cluster, processes, each, seedPort, isFirst }: Run): 
 async function withNodes<T> (nodes: Nodes, work: (ask: () => Promise<NodeJS.CpuUsage[]>, formed: number) => T | Promise<T>): Promise<T> {
   const cluster = randomUUID()
   const children = Array.from({ length: nodes.processes }, (_, i) => fork(fileURLToPath(import.meta.url), ['--run', JSON.stringify({ ...nodes, cluster, isFirst: i === 0 })], { execArgv: ['--import', 'tsx'] }))
-  const all = (): Promise<unknown[]> => Promise.all(children.map(async child => (await once(child, 'message') as unknown[])[0]))
+  const failed = Promise.race(children.map(child => once(child, 'exit'))).then(([code]) => new Error(`a process ended with ${String(code)}`))
+  const all = async (): Promise<unknown[]> => {
+    const said = await Promise.race([failed, Promise.all(children.map(async child => (await once(child, 'message') as unknown[])[0]))])
+    if (said instanceof Error) throw said
+    return said
+  }
   try {
     await all()
     const from = performance.now()
@@ -133,10 +139,10 @@ async function withNodes<T> (nodes: Nodes, work: (ask: () => Promise<NodeJS.CpuU
 }
 
 async function form (): Promise<void> {
-  const [seedPort] = await freePorts(1) as [number]
+  const [seedPort, each] = [await freePort(), Math.ceil(Number(values.nodes) / 4)]
   for (const [by, seed] of [['one seed', { seedPort }], ['mDNS', {}]] as const) {
-    const took = await withNodes({ processes: 4, each: 20, ...seed }, (_ask, formed) => formed)
-    console.log(`80 nodes in 4 processes see each other after ${(took / 1_000).toFixed(1)} s, by ${by}`)
+    const took = await withNodes({ processes: 4, each, ...seed }, (_ask, formed) => formed)
+    console.log(`${4 * each} nodes in 4 processes see each other after ${(took / 1_000).toFixed(1)} s, by ${by}`)
   }
 }
 
