@@ -42,6 +42,8 @@ export type Obstacle = 'network' | 'hang-up' | 'own refusal'
 export interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
   timeout?: number
+  /** Called when there is a connection, which may be long after. If it throws, no stream is opened. */
+  onConnected?: () => void
 }
 
 export class Dialler {
@@ -90,10 +92,11 @@ export class Dialler {
    * two; 2. the peer cuts them; 3. it is asked here before either is known to be lost. Whatever else fails is tried once more. A connection on which
    * nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
    */
-  async openStream (peer: PeerId, protocol: string | string[], { timeout = CONNECT_TIMEOUT, signal }: OpenStreamOptions = {}): Promise<Stream> {
+  async openStream (peer: PeerId, protocol: string | string[], { timeout = CONNECT_TIMEOUT, signal, onConnected }: OpenStreamOptions = {}): Promise<Stream> {
     let hasFailed = false
     for (let left = MAX_PEER_CONNECTIONS; ; left--) {
       const connection = await this.connect(peer, signal)
+      onConnected?.()
       try {
         return await openOn(connection, protocol, timeout, signal)
       } catch (err) {
@@ -171,12 +174,17 @@ export class Dialler {
   async #firstConnectionTo (peer: PeerId): Promise<Connection> {
     const { events, isMember } = this.#init
     const first = Promise.withResolvers<Connection>()
+    let isQueued = true
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
-      if (connection.direction === 'inbound' && connection.remotePeer.equals(peer)) first.resolve(connection)
+      // this node may have dialled the peer's address meanwhile
+      if ((isQueued || connection.direction === 'inbound') && connection.remotePeer.equals(peer)) first.resolve(connection)
     }
     events.addEventListener('connection:open', onOpen)
     const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
-    this.#turns.run(async () => this.#openTo(peer) ?? this.#dialPeer(peer), isStranger).then(first.resolve, first.reject)
+    this.#turns.run(async () => {
+      isQueued = false
+      return this.#openTo(peer) ?? this.#dialPeer(peer)
+    }, isStranger).then(first.resolve, first.reject)
     try {
       return await first.promise
     } finally {

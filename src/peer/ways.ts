@@ -31,7 +31,7 @@ const PATIENCE = 500
 /** Of other ways that are looked for only because it takes long: where many members start on one machine, it takes long to all of them. */
 const MAX_LOOKING = 2
 /** Names of errors of a peer that was reached, or is not to be. */
-const FINAL = new Set(['UnsupportedProtocolError', 'HandshakeRefusedError', 'PeerUnreachableError', 'NotStartedError'])
+const FINAL = new Set(['UnsupportedProtocolError', 'HandshakeRefusedError', 'PeerUnreachableError', 'NotStartedError', 'TooLateError'])
 
 export class Ways {
   readonly #init: WaysInit
@@ -49,7 +49,11 @@ export class Ways {
   async open (peer: PeerId, timeout: number, onDirect: () => void): Promise<Way> {
     const { dialler, protocols, reach, clock } = this.#init
     const id = peer.toString()
-    const direct = dialler.openStream(peer, protocols, { timeout }).then((stream): Way => ({ stream }))
+    const search = { isOver: false }
+    const wantedUntil = clock.now() + 2 * timeout
+    // 1. the dial waits for its turn; 2. one stream after the other is given up, or led round; 3. all of them open at once, and the peer refuses this node for that
+    const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
+    const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Way => ({ stream }))
     const outcome = direct.then(() => 'open' as const, (err: unknown) => FINAL.has((err as Error).name) ? 'final' as const : 'failed' as const)
     const isKnown = reach.way(id) !== undefined
     const wait = (): Promise<Awaited<typeof outcome> | 'late'> => within(clock, PATIENCE, outcome, () => 'late' as const)
@@ -58,7 +62,6 @@ export class Ways {
     // to look for another way asks all members, and has each of them dial
     if (isSlow) while (soon === 'late' && dialler.isCrowded === true) soon = await wait()
     if (soon === 'open' || soon === 'final') return direct
-    const search = { isOver: false }
     const look = (): Promise<Way> => this.#goRound(id, search)
     const round = isSlow ? this.#looking.run(look) : look()
     try {
@@ -82,7 +85,10 @@ export class Ways {
       direct.then(({ stream }) => {
         stream.abort(new Error('it was opened too late'))
         onDirect()
-      }, () => { reach.isApart(id, via) })
+      }, (err: unknown) => {
+        if (err instanceof TooLateError) onDirect()
+        else reach.isApart(id, via)
+      })
     }
   }
 
@@ -103,6 +109,11 @@ export class Ways {
     }
     throw new NoWayError('unknown')
   }
+}
+
+class TooLateError extends Error {
+  override name = 'TooLateError'
+  override message = 'the connection came when nobody waited for the stream any more'
 }
 
 class NoWayError extends Error {

@@ -302,6 +302,11 @@ describe('many dials at once', () => {
     expect([(await left).name, (await stayed).remotePeer, begun.length]).to.deep.equal(['AbortError', FAR, 1])
   })
 
+  it('open no stream that is not wanted any more when the connection has come', async () => {
+    const stream = connected(connectionWith(() => Promise.reject(new Error('not expected')))).openStream(FAR, '/test', { onConnected: () => { throw new Error('too late') } })
+    expect((await rejection(stream)).message).to.equal('too late')
+  })
+
   it('are made four at a time, those to members last', async () => {
     const { dialler, begun, end } = crowd()
     for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void dialler.connect(target)

@@ -7,6 +7,7 @@ import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
 import type { Hearsay } from '../../../src/membership/surroundings.js'
+import type { Dialler } from '../../../src/peer/dialler.js'
 import type { Way } from '../../../src/peer/ways.js'
 import type { Stream } from '@libp2p/interface'
 
@@ -14,7 +15,7 @@ const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9
 const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
 
 /** @param heardBy - members that hear the peer @param hearsay - what the others say @param leads - whether the first ones lead streams on */
-function start (direct: () => Promise<Stream>, { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
+function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
   const clock = new FakeClock()
   const apart: string[] = []
   let straight = 0
@@ -69,6 +70,25 @@ describe('the way to a peer', () => {
     await clock.advance(100)
     expect(await openedAt - begin).to.equal(2_000)
   })
+
+  for (const heardBy of [[], ['b']]) {
+    it(`opens no stream on a connection that comes when ${heardBy.length === 0 ? 'nobody waits any more' : 'another member leads to the peer'}`, async () => {
+      const connected = Promise.withResolvers<void>()
+      let streams = 0
+      const { clock, open, apart, straight } = start(async (_peer, _protocols, options) => {
+        await connected.promise
+        options?.onConnected?.()
+        streams++
+        return new FakeStream().stream
+      }, { heardBy })
+      const opening = Promise.allSettled([open()])
+      await clock.advance(heardBy.length === 0 ? 10_001 : 500)
+      connected.resolve()
+      await opening
+      await settled()
+      expect([streams, apart, straight()]).to.deep.equal([0, [], heardBy.length])
+    })
+  }
 
   it('is straight again when the connection works after all', async () => {
     const late = Promise.withResolvers<Stream>()
