@@ -827,11 +827,11 @@ export class Slots<T> {
     return this.#order.after(slot)
   }
 
-  /** The slots in use, the one used last first. One that was spared comes right before the proven one that was used last then. */
+  /** The slots in use, the one used last first. A slot that was spared counts as used when the proven slot before it was. */
   byUse (): Int32Array {
     const slots = new Int32Array(this.#order.size)
     let [a, b] = [this.oldest(true), this.oldest(false)]
-    // from the oldest on: from the other end, one that was spared would hold back all proven ones behind it
+    // this merges from the oldest on: from the other end, a spared slot with its old time would hold back all proven slots behind it
     for (let i = slots.length - 1; i >= 0; i--) {
       if (b === undefined || (a !== undefined && (this.usedAt[a] as number) <= (this.usedAt[b] as number))) {
         slots[i] = a as number

@@ -48,7 +48,7 @@ function mayStandStill ({ figures, findings }: Look['members'][number]): boolean
   return figures !== undefined && figures.delay > LATE && figures.uptime >= NEW_FOR && findings.every(({ level }) => level === 'note')
 }
 
-/** It is there, and has told nothing yet. If it goes on like that, the verdict will say so: that others suspect it is only a note. */
+/** A member is there, and has told nothing yet. The verdict ignores a suspicion, and tells of silence only after some seconds. */
 function isUnheard ({ state, figures, findings }: Look['members'][number]): boolean {
   return figures === undefined && (state === 'alive' ? findings.length === 0 : state === 'suspect' && findings.every(({ level }) => level === 'note'))
 }

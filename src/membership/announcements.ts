@@ -11,10 +11,10 @@ const ASK_ON_AFTER = 200
 /** Milliseconds after which the node tells the others of itself: new members may not know it. Gossip links take a moment to form. */
 const ANNOUNCE_AFTER = 1_000
 /**
- * Where many members start at once, each learns of new ones all the time, and what it tells costs each other member a signature to check. So for each member beyond a few
- * it rests for so many milliseconds before it tells the same again, and before it asks on.
+ * Where many members start at once, each learns of new ones all the time, and each announcement costs each other member a signature to check. So a node rests
+ * before it repeats its announcement: so many milliseconds for each member beyond a few.
  */
-const REST_PER_MEMBER = { telling: 400, asking: 30 }
+const REST_PER_MEMBER = 400
 const FEW_MEMBERS = 8
 /** Tables are swapped by then anyway. */
 const MAX_REST = 30_000
@@ -61,7 +61,7 @@ export class Acquaintance {
   }
 
   #takeRest (): void {
-    const ms = this.#restFor('telling')
+    const ms = Math.min(MAX_REST, REST_PER_MEMBER * Math.max(0, this.#init.size() - FEW_MEMBERS))
     const rest = this.#rest = ms === 0 ? undefined : { isDue: false }
     if (rest === undefined) return
     this.#init.timers.after(ms, () => {
@@ -69,10 +69,6 @@ export class Acquaintance {
       this.#rest = undefined
       if (rest.isDue) this.announce()
     })
-  }
-
-  #restFor (what: keyof typeof REST_PER_MEMBER): number {
-    return Math.min(MAX_REST, REST_PER_MEMBER[what] * Math.max(0, this.#init.size() - FEW_MEMBERS))
   }
 
   /** The timers were cleared. */
@@ -85,7 +81,7 @@ export class Acquaintance {
     const { timers, random, ask } = this.#init
     if (this.#isAskingOn) return
     this.#isAskingOn = true
-    timers.after((ASK_ON_AFTER + this.#restFor('asking')) * (0.5 + random()), () => {
+    timers.after(ASK_ON_AFTER * (0.5 + random()), () => {
       this.#isAskingOn = false
       ask()
     })

@@ -61,7 +61,7 @@ export class MemberEvents {
     const place = this.#places.get(id)?.place ?? name
     this.#places.delete(id)
     this.#newcomers.delete(id)
-    // one that has left in order, and is back under its name, takes its own place
+    // a member that has left in order, and is back under its name, takes its own place
     const isNew = kind === 'join' && this.#events.find(event => event.name === name)?.kind !== 'leave'
     const replaced = isNew ? this.#forget(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
     // a member with a name waits for no place
@@ -108,7 +108,7 @@ export class MemberEvents {
     if (this.#dead.size > MAX_MISSING && oldest !== undefined) this.#dead.delete(oldest)
   }
 
-  /** Whom a new member replaces. One that owns keys can replace any, one that only asks only its like. */
+  /** Whom a new member replaces. A member with keys replaces any dead member; a member that only asks replaces only another such member. */
   #firstDead (hasKeys: boolean): Dead | undefined {
     const all = [...this.#dead.values()]
     return all.find(({ hadKeys }) => hadKeys === hasKeys) ?? (hasKeys ? all[0] : undefined)

@@ -8,9 +8,9 @@ import type { Clock } from '../clock.js'
 const MAX_DIALS = 4
 /** A process that has time gives the place of a dial to the next one after a pause of so many milliseconds: peers that do not answer must not hold up others. */
 const PAUSE = 5
-/** One that lacks time does so after so many pauses, which is more rounds of the event loop than a handshake takes. */
+/** A process that lacks time does so after so many pauses, which is more rounds of the event loop than a handshake takes. */
 const MAX_PAUSES = 20
-/** It lacks time for so long after a pause has taken so long: busy rounds take turns with rounds in which it waits for busy peers. */
+/** A process lacks time `for` so many milliseconds `after` a pause has taken so many: busy rounds take turns with rounds in which it waits for busy peers. */
 const LATE = { after: 40, for: 1_000 }
 
 export class DialTurns {

@@ -59,7 +59,7 @@ export class Ways {
     const wait = (): Promise<Awaited<typeof outcome> | 'late'> => within(clock, PATIENCE, outcome, () => 'late' as const)
     let soon = isKnown ? 'late' : await wait()
     const isSlow = soon === 'late' && !isKnown
-    // to look for another way asks all members, and has each of them dial
+    // a crowded process waits on: its search for another way would ask all members, and have each of them dial
     if (isSlow) while (soon === 'late' && dialler.isCrowded === true) soon = await wait()
     if (soon === 'open' || soon === 'final') return direct
     const look = (): Promise<Way> => this.#goRound(id, search)

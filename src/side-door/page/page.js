@@ -495,7 +495,7 @@ function question ({ title, verb, text, path, request, asksTag = false, then }) 
     if (response.status === 401) {
       const token = at('question-token')
       if (!token.hidden) say(at('question-error'), 'That is not the token.')
-      // where reading needs no token, a wrong one would have it refused
+      // the member refuses a wrong token also where it needs none
       useToken('')
       token.hidden = false
       at('change-token').focus()
@@ -572,7 +572,7 @@ function showMarks (marks) {
 
 // ---- the connection ----
 
-/** No token has letters that a header cannot hold: `fetch` would throw, and nobody would be asked for another token. @returns {Record<string, string>} */
+/** Replaces letters that a header cannot hold, so that the member refuses the token: `fetch` would throw, and the page would never ask for another. @returns {Record<string, string>} */
 const headers = () => state.token === '' ? {} : { authorization: `Bearer ${state.token.replace(/[^ -\xff]/g, '?')}` }
 
 /** @param {string} token */

@@ -73,9 +73,7 @@ export class Checker {
       }
       const told = [...view?.keys() ?? []].filter(id => id !== process.id).length
       if (told !== seen.length) this.fail(`${name} sees ${seen.length} others and has told of ${told}`)
-      // a member that it has not met yet is not among the records, and has one timer for its dial
-      const met = new Set(membership.records().map(({ id }) => id))
-      const most = MOST_TIMERS + MOST_TIMERS_PER_RECORD * met.size + seen.filter(({ id }) => !met.has(id)).length
+      const most = MOST_TIMERS + MOST_TIMERS_PER_RECORD * membership.records().length
       if (clock.timers > most) this.fail(`${name} has ${clock.timers} timers, more than ${most}`)
     }
   }

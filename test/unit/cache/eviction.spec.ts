@@ -123,6 +123,19 @@ describe('a full cache', () => {
     })
   }
 
+  it('counts no decoded value that it has let go of with an expiry', () => {
+    const { cache, owned } = start({ staleWhileRevalidate: 1_000 })
+    cache.storeOwned('key', content(0, { bytes: messagePack().encode('x'.repeat(1_000)) }), KEEP)
+    const encoded = cache.bytes
+    for (let read = 0; read < 10; read++) {
+      const entry = owned('key')
+      if (entry !== undefined) cache.decode('key', entry)
+    }
+    expect(cache.bytes).to.be.above(encoded)
+    cache.expire('key')
+    expect(cache.bytes).to.equal(encoded)
+  })
+
   it('keeps what took long to load, unless all do', () => {
     for (const usual of [10, 2_000]) {
       const { cache } = start({ maxBytes: 100 * COST })
