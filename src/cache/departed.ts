@@ -2,37 +2,57 @@
 //
 // A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon after it was dropped, a little more room would have
 // saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. A return counts 1 ÷ the remembered entries of its
-// kind, so the share comes to rest where a byte more saves as many loads on either side.
+// kind.
+//
+// Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the part of all uses that new entries have: it is
+// large only where most keys are wanted just twice.
+//
+// The numbers below were chosen by replaying recorded traces; see docs/caching.md.
 
-/** Uses of a key are counted up to this number, the first one left out: a mark has three bits for them. */
-export const MOST_USES = 7
+/** Uses of a key are counted up to this number, the first one left out: a mark has four bits for them. */
+export const MOST_USES = 15
 
 /** Kinds of marks: why an entry left. */
 const REMOVED = 0
 const DROPPED_NEW = 1
 const DROPPED_PROVEN = 2
 
-const MARKS_TOGETHER = 4
-/** A mark is 1 bit that says whether the entry was dropped for room, 3 bits of uses, and 12 bits of the key's hash. */
+const MARKS_PER_ENTRY = 2
+const MARKS_TOGETHER = 8
+/** A mark is 1 bit that says whether the entry was dropped for room, 4 bits of uses, and 11 bits of the key's hash. */
 const DROPPED_BIT = 2 ** 15
-const USES_SHIFT = 12
+const USES_SHIFT = 11
 const HASH_BITS = 2 ** USES_SHIFT - 1
-/** Marks at the front of a row that are from a short while ago. */
-const LATELY = 2
+/** The newest marks of a row stay, however few uses they have. */
+const NEWEST = 4
+/** A key that was dropped brings back this part of its uses, and loses so many more for each mark that came into its row meanwhile. */
+const USES_KEPT = 0.75
+const USES_FADED = 0.25
 /** Of the room, for new entries: at first, at least, and at most. */
 const FIRST_SHARE = 0.2
-const LEAST_SHARE = 0.05
+const LEAST_SHARE = 0.02
 const MOST_SHARE = 0.8
+/** The share of new entries is at most so many times their part of the uses. */
+const SHARE_FOR_USES = 2
+/** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
+const STEP_UP = 80
+const STEP_DOWN = 20
 /** A return never counts more than with this part of all marks: a few of a kind say little. */
 const LEAST_OF_A_KIND = 1 / 64
+/** As a part of all marks: so many of the last uses say whose they are. */
+const USES_WEIGHED = 1 / 4
 
 export class Departed {
   /** The part of the room that new entries may take. */
   newShare = FIRST_SHARE
-  /** One for each key: one key in a thousand is taken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 = none. */
+  /** One for each key: one key in 250 is taken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 = none. */
   #marks = new Uint16Array(0)
   /** How many marks there are of each kind. */
   readonly #counts = [0, 0, 0]
+  /** The part of the last uses that were second ones. */
+  #secondUses = FIRST_SHARE
+  /** How far one use moves that. */
+  #weightOfUse = 0
 
   /**
    * Remembers a key that leaves.
@@ -40,42 +60,66 @@ export class Departed {
    * @param hash - the same in each process, so that the same gets lead to the same evictions
    * @param uses - after its first one, up to {@link MOST_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
-   * @param most - about so many keys are remembered. If there was room for fewer, all are forgotten
+   * @param entries - of the store: twice as many keys are remembered. If there was room for far fewer, all are forgotten
    */
-  add (hash: number, uses: number, isDropped: boolean, most: number): void {
-    if (this.#marks.length < most) {
-      this.#marks = new Uint16Array(MARKS_TOGETHER * Math.ceil(1.25 * most / MARKS_TOGETHER))
+  add (hash: number, uses: number, isDropped: boolean, entries: number): void {
+    if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
+      this.#marks = new Uint16Array(MARKS_TOGETHER * Math.ceil(MARKS_PER_ENTRY * entries / MARKS_TOGETHER))
       this.#counts.fill(0)
+      this.#weightOfUse = 1 / (USES_WEIGHED * this.#marks.length)
     }
     const marks = this.#marks
     const row = this.#row(hash)
-    this.#count(marks[row + MARKS_TOGETHER - 1] as number, -1)
-    for (let at = row + MARKS_TOGETHER - 1; at > row; at--) marks[at] = marks[at - 1] as number
+    const replaced = this.#leastUsed(row)
+    this.#count(marks[replaced] as number, -1)
+    for (let at = replaced; at > row; at--) marks[at] = marks[at - 1] as number
     const mark = marks[row] = (isDropped ? DROPPED_BIT : 0) | uses << USES_SHIFT | markOf(hash)
     this.#count(mark, 1)
   }
 
+  /** The place in a row that is given up for a new mark: an empty one, or else the oldest of those with the fewest uses. */
+  #leastUsed (row: number): number {
+    let found = row
+    let fewest = Infinity
+    for (let at = row + MARKS_TOGETHER - 1; at >= row + NEWEST; at--) {
+      const mark = this.#marks[at] as number
+      if (mark === 0) return at
+      if (usesOf(mark) >= fewest) continue
+      found = at
+      fewest = usesOf(mark)
+    }
+    return found
+  }
+
+  /** Counts the use of a key. @param uses - that it had before, after its first one */
+  used (uses: number): void {
+    this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) * this.#weightOfUse
+  }
+
   /** Forgets a key that is stored again. @returns its uses after the first one, this return included; 0 = it has not left lately */
   comesBack (hash: number): number {
+    if (this.#marks.length === 0) return 0
     const row = this.#row(hash)
     const mark = markOf(hash)
-    for (let at = row; at < row + MARKS_TOGETHER; at++) {
-      const found = this.#marks[at] as number
+    for (let newer = 0; newer < MARKS_TOGETHER; newer++) {
+      const found = this.#marks[row + newer] as number
       if ((found & HASH_BITS) !== mark) continue
-      this.#marks[at] = 0
+      this.#marks[row + newer] = 0
       this.#count(found, -1)
-      const kind = kindOf(found)
+      const uses = usesOf(found)
       // a key that is written again and again, and never read, must not become popular by that
-      if (kind === REMOVED) return Math.max(1, usesOf(found))
-      if (at < row + LATELY) this.#learn(kind)
-      return Math.min(MOST_USES, usesOf(found) + 1)
+      if (kindOf(found) === REMOVED) return Math.max(1, uses)
+      if (newer === 0) this.#learn(found)
+      return Math.max(0, Math.ceil(USES_KEPT * uses - USES_FADED * newer)) + 1
     }
     return 0
   }
 
-  #learn (kind: number): void {
-    const step = 1 / (this.#counts[kind] as number + LEAST_OF_A_KIND * this.#marks.length)
-    this.newShare = Math.min(MOST_SHARE, Math.max(LEAST_SHARE, this.newShare + (kind === DROPPED_NEW ? step : -step)))
+  #learn (mark: number): void {
+    const kind = kindOf(mark)
+    this.used(usesOf(mark))
+    const step = (kind === DROPPED_NEW ? STEP_UP : -STEP_DOWN) / (this.#counts[kind] as number + LEAST_OF_A_KIND * this.#marks.length)
+    this.newShare = Math.max(LEAST_SHARE, Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MOST_SHARE))
   }
 
   #count (mark: number, change: number): void {

@@ -2,8 +2,8 @@
 //
 // Most values that are loaded are never asked for again, and an LRU lets each of them drive out one that is. So the main cache has two lists, each in the order of use.
 // What comes in is new, and new entries have a share of the room. Of these, the one goes that was not used for the longest time; but one that was used again is proven, and
-// moves to the others. These go as in an LRU, but after each use an entry is spared once for each use beyond its second, up to six times. A key that was here lately comes back as
-// a proven one, with the uses that it had. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
+// moves to the others. These go as in an LRU, but after each use an entry is spared once for each use beyond its second, up to 14 times. A key that was here lately comes back as
+// a proven one, with most of the uses that it had. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
 // that follows what comes back: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
@@ -65,8 +65,10 @@ const KEPT_FROM_READ = 4
 const MAX_COST = 2 ** 31 - 1
 /** Slots in which something too old is looked for before anything else goes. */
 const LOOKED_AT_FOR_OLD = 4
-/** Proven entries that are spared in a row before one goes all the same: where all are popular, one store would else walk through the cache six times. */
+/** Proven entries that are spared in a row before one goes all the same: where all are popular, one store would else walk through the cache many times. */
 const MOST_SPARED = 256
+/** A value that took long to load is kept as if it had been used so often. */
+const DEAR_USES = 7
 
 export class EntryStore<V> implements Home {
   readonly #arena: Arena
@@ -92,8 +94,8 @@ export class EntryStore<V> implements Home {
 
   constructor ({ arena, time, maxItems = Infinity, hasNews = false, usableFor = () => Infinity, onEvict }: EntryStoreInit) {
     this.#usableFor = usableFor
-    this.#slots = new Slots(time, hasNews)
     this.#departed = hasNews ? new Departed() : undefined
+    this.#slots = new Slots(time, this.#departed)
     this.#arena = arena
     this.#keys = new PackedKeys(arena)
     this.#index = new KeyIndex(this.#keys)
@@ -349,7 +351,7 @@ export class EntryStore<V> implements Home {
     const slots = this.#slots
     const place = hash32(key)
     const uses = this.#departed?.comesBack(place) ?? 0
-    const slot = slots.take(isDear ? MOST_USES : uses)
+    const slot = slots.take(isDear ? Math.max(DEAR_USES, uses) : uses)
     put(slots.tags, slot, tags.length === 0 ? undefined : tags)
     slots.since[slot] = since
     if (since > this.#latest) this.#latest = since
@@ -805,11 +807,12 @@ export class Slots<T> {
   readonly #widener = new Widener<Slots<unknown>>(this, Slots.#columns, FIRST_SLOTS)
   readonly #order = new UseOrder()
   readonly #time: { readonly uses: number }
-  readonly #hasNews: boolean
+  readonly #departed: Pick<Departed, 'used'> | undefined
 
-  constructor (time = { uses: 0 }, hasNews = false) {
+  /** @param departed - is told of uses; a store without new entries has none */
+  constructor (time = { uses: 0 }, departed?: Pick<Departed, 'used'>) {
     this.#time = time
-    this.#hasNews = hasNews
+    this.#departed = departed
   }
 
   /** How many slots there have been: each is below this. */
@@ -855,12 +858,12 @@ export class Slots<T> {
 
   /** A slot to be filled, as the one used last. @param uses - see {@link usesOf}; a store without new entries counts none */
   take (uses = 0): number {
-    const list = this.#hasNews && uses === 0 ? NEW : PROVEN
+    const list = this.#departed !== undefined && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
     if (slot >= this.#widener.dueAt) this.#widener.reach(slot)
     this.usedAt[slot] = this.#time.uses
     this.#list[slot] = list
-    this.#setUses(slot, this.#hasNews ? uses : 0)
+    this.#setUses(slot, this.#departed === undefined ? 0 : uses)
     return slot
   }
 
@@ -904,7 +907,10 @@ export class Slots<T> {
     const since = uses - (this.usedAt[slot] as number)
     if (since > 0) {
       this.usedAt[slot] = uses
-      if (this.#hasNews && since > this.#order.size * SAME_USE) this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
+      if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
+        this.#departed.used(this.usesOf(slot))
+        this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
+      }
     }
     this.#order.use(slot, this.#list[slot])
   }

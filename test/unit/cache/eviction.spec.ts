@@ -64,6 +64,25 @@ describe('a full cache', () => {
     expect(inTurn(20)).to.be.above(0.5)
   })
 
+  it('keeps its popular values through a burst of keys that are each wanted twice', () => {
+    const { cache, owned } = start({ maxBytes: 1_000 * cost('key 10000', 10) })
+    const use = (key: string): void => {
+      if (owned(key) === undefined) cache.storeOwned(key, content(), KEEP)
+    }
+    const popular = keys(600, 10_000)
+    let missed = 0
+    for (let i = 0; i < 5_000; i++) {
+      use(`key ${20_000 + i}`)
+      use(`key ${20_000 + i - 450}`)
+      for (let read = 4 * i; read < 4 * (i + 1); read++) {
+        const key = popular[read % popular.length] as string
+        if (i >= 1_000 && !cache.has(key)) missed++
+        use(key)
+      }
+    }
+    expect(missed).to.equal(0)
+  })
+
   it('takes several uses at a time for one: they say nothing of the next hour', () => {
     const used = keys(50, 900)
     const { cache, owned } = filled(used)
@@ -161,7 +180,7 @@ describe('a full cache', () => {
 })
 
 describe('a full cache whose values were all wanted more than once', () => {
-  function proven (): ReturnType<typeof start> & { pass: (count: number) => void, useOften: (key: string) => void, outlasts: (key: string) => number } {
+  function proven (): ReturnType<typeof start> & { pass: (count: number) => void, useOften: (key: string, times?: number) => void, outlasts: (key: string) => number } {
     const size = 100
     const started = start({ maxBytes: size * cost('key 10000', 10) })
     const { cache, owned } = started
@@ -174,9 +193,9 @@ describe('a full cache whose values were all wanted more than once', () => {
       keys(count, next).forEach(prove)
       next += count
     }
-    const useOften = (key: string): void => {
+    const useOften = (key: string, times = 20): void => {
       prove(key)
-      for (let use = 0; use < 7; use++) {
+      for (let use = 0; use < times; use++) {
         pass(size / 5)
         owned(key)
       }
@@ -191,10 +210,10 @@ describe('a full cache whose values were all wanted more than once', () => {
     return { ...started, pass, useOften, outlasts }
   }
 
-  it('keeps a popular value seven times as long as others', () => {
+  it('keeps a popular value 15 times as long as others', () => {
     const { useOften, outlasts } = proven()
     useOften('popular')
-    expect(outlasts('popular')).to.equal(7)
+    expect(outlasts('popular')).to.equal(15)
   })
 
   it('keeps a popular value as long again after a single use', () => {
@@ -202,7 +221,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     useOften('popular')
     pass(550)
     owned('popular')
-    expect(outlasts('popular')).to.equal(7)
+    expect(outlasts('popular')).to.equal(15)
   })
 
   for (const goes of ['evicted', 'removed', 'renewed']) {
@@ -212,13 +231,13 @@ describe('a full cache whose values were all wanted more than once', () => {
       if (goes === 'evicted') outlasts('popular')
       if (goes === 'removed') cache.remove('popular')
       cache.storeOwned('popular', content(), KEEP)
-      expect(outlasts('popular')).to.equal(7)
+      expect(outlasts('popular')).to.equal(goes === 'evicted' ? 13 : 15)
     })
   }
 
   it('hands over what was used last before older new values, also when it has just spared another one', () => {
     const { cache, owned, pass, useOften } = proven()
-    useOften('popular')
+    useOften('popular', 7)
     pass(95)
     cache.storeOwned('new', content(), KEEP)
     pass(1)
