@@ -21,6 +21,8 @@ export class Entry<V> {
   readonly freshUntil: number
   /** Of another member's value: under which it may be served. */
   lease: Lease | undefined
+  /** The decoded value, where it is kept and is a string, a number or the like: all readers get it as it is. */
+  plain: V | undefined
   /** Undefined only while they lie in the store, which tells this entry before they go. */
   #bytes: Uint8Array | undefined
   #demand: Demand | undefined
@@ -105,6 +107,7 @@ export class Entry<V> {
     this.#isMutable = size === undefined
     if (size !== undefined) {
       this.#decoded = value
+      if (typeof value !== 'object') this.plain = value
       // bytes() hands out a long value as it lies here: that is counted
       this.#decodedBytes = value === this.#bytes ? 0 : decodedCost(size)
     }
@@ -148,7 +151,7 @@ export class Entry<V> {
 
   /** Lets go of the decoded value: the next reader has it decoded anew. */
   dropDecoded (): void {
-    this.#decoded = this.#row = this.#decodedBytes = undefined
+    this.plain = this.#decoded = this.#row = this.#decodedBytes = undefined
     if (this.#shared !== this.#bytes) this.#shared = undefined
   }
 

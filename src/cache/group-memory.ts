@@ -338,6 +338,7 @@ export class GroupMemory<V> implements Tenant {
   /** The decoded value of an entry. What it takes is counted for as long as it is kept. Throws what the codec throws. */
   decode (key: string, entry: Entry<V>): V {
     if (this.#isCloned) return entry.copy(this.#codec)
+    if (entry.plain !== undefined) return entry.plain
     if (entry.isDecoded) return this.#valueOf(entry)
     const value = this.#valueOf(entry)
     if (!entry.isDecoded) return value

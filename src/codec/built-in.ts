@@ -42,9 +42,12 @@ export function encodeWith<V> (codec: Codec<V>, value: V, tell: Tell): Uint8Arra
   return telling === undefined ? codec.encode(value) : telling(value, tell)
 }
 
-/** Whether what a codec encoded is all of its memory, and nobody else's. */
-export function isFresh<V> (codec: Codec<V>, { byteLength, buffer }: Uint8Array): boolean {
-  return traitsOf(codec) !== undefined && byteLength === buffer.byteLength
+/** V8 keeps so many bytes on its heap until somebody asks for their buffer, which takes far longer than to copy them. */
+const MOST_ON_HEAP = 64
+
+/** Whether what a codec encoded is known to be all of its memory, and nobody else's. */
+export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
+  return encoded.byteLength > MOST_ON_HEAP && traitsOf(codec) !== undefined && encoded.byteLength === encoded.buffer.byteLength
 }
 
 /**

@@ -43,11 +43,26 @@ export function messagePack<V> (): Codec<V> {
   return builtIn(DEFAULT_FORMAT, {
     encode: value => encode(value),
     decode (bytes) {
-      // of a Buffer, msgpackr makes Buffers of what was one
-      const value: unknown = packr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
+      const value = unpack(packr, bytes)
       return (isPlainlyRead(value) ? value : fromPlain(value)) as V
     }
   }, encode)
+}
+
+/** Short values are copied here and read from here: for any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than to read a row. */
+const desk = Buffer.alloc(1_024)
+
+/** Hands msgpackr a Buffer, so that it makes Buffers of what was one. */
+function unpack (packr: Packr, bytes: Uint8Array): unknown {
+  const { length } = bytes
+  if (length === 0 || length > desk.length) return packr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
+  desk.set(bytes)
+  try {
+    return packr.unpack(desk, length)
+  } finally {
+    // a broken value may point beyond its end, and must not find another one there
+    Uint8Array.prototype.fill.call(desk, 0, 0, length)
+  }
 }
 
 function isDigit (value: unknown): value is number {

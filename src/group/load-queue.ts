@@ -127,9 +127,8 @@ export class LoadQueue<T> {
 
   /** Gives the place of a load that has ended to the next one. */
   #next (): void {
-    const [first] = this.#waiting
-    if (first === undefined) return
-    const [key, waiting] = first
+    if (this.#waiting.size === 0) return
+    const [key, waiting] = this.#waiting.entries().next().value as [string, Queued<T>]
     this.#takeOut(key)
     this.#running++
     waiting.begin(this.#work(waiting.work, waiting.cancellation))

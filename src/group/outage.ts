@@ -84,7 +84,7 @@ export class Outage {
       this.#since = now
       this.#count = 0
     }
-    this.#failed.clear()
+    if (this.#failed.size > 0) this.#failed.clear()
     this.#failures = 0
     this.#isWide = this.#hasReason = false
     this.#waitingSince = undefined

@@ -329,6 +329,7 @@ export class OwnLoads<V> {
   /** Whether there is an old value to answer with. */
   #hasOld (key: string): boolean {
     const { cache, clock } = this.#init
+    if (!cache.has(key)) return false
     const now = clock.now()
     return (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined
   }

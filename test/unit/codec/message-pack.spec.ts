@@ -172,6 +172,22 @@ describe('messagePack()', () => {
     }
   })
 
+  it('changes no decoded value when it decodes the next one', () => {
+    const bytes = Uint8Array.of(1, 2, 3, 4)
+    const value = [bytes, Buffer.from(bytes), new Uint16Array(bytes), bytes.slice().buffer, new DataView(bytes.slice().buffer), 'long enough to be read natively '.repeat(4)]
+    const first = again(value)
+    again('x'.repeat(500))
+    assert.deepStrictEqual(first, value)
+  })
+
+  it('refuses a value that is cut short, whatever it has decoded before', () => {
+    const whole = codec.encode({ name: 'x'.repeat(100), tags: ['a', 'b'], score: 0.5, bytes: Buffer.alloc(20, 7) })
+    for (let length = 0; length < whole.length; length++) {
+      codec.decode(whole)
+      expect(() => codec.decode(whole.subarray(0, length)), `${length} of ${whole.length} bytes`).to.throw(Error)
+    }
+  })
+
   it('keeps nothing large after it has encoded something large, and gives out what is the whole of its buffer', () => {
     for (const length of [10, 100_000, 5_000_000, 10]) {
       const encoded = codec.encode('x'.repeat(length))
