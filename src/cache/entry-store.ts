@@ -778,7 +778,7 @@ export class Slots<T> {
   demandCount = new Float32Array(FIRST_SLOTS)
   demandWhen = new Float32Array(FIRST_SLOTS)
   cost = new Int32Array(FIRST_SLOTS)
-  /** Of an entry that readers do not share yet. */
+  /** How often an entry that readers do not share yet was read in one go; see {@link SAME_USE}. */
   reads = new Uint8Array(FIRST_SLOTS)
   /** Which entry of all that this slot has held: who remembers another number means one that is gone. */
   serial = new Uint32Array(FIRST_SLOTS)
@@ -910,6 +910,8 @@ export class Slots<T> {
       if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
         this.#departed.used(this.usesOf(slot))
         this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
+        // to keep it decoded would spare one decoding while many values are loaded, and take the room of three
+        this.reads[slot] = 0
       }
     }
     this.#order.use(slot, this.#list[slot])

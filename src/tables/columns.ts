@@ -12,10 +12,10 @@ export function wider<A extends Column> (column: A, into: A): A {
 export type Access<Table> = readonly [get: (table: Table) => Column, set: (table: Table, column: never) => void, empty?: number]
 
 /** Columns become so much longer each time. */
-const GROWTH = 1.5
+const GROWTH = 1.25
 /** A column becomes longer in so many steps, while this part of the slots is filled. The last column is done when all slots are. */
 const STEPS = 8
-const WIDENED_WITHIN = 1 / 56
+const WIDENED_WITHIN = 1 / 112
 
 /**
  * Makes the columns of a table longer before they are full, in steps. The first write to a page of memory costs far more than to copy one: for the

@@ -122,6 +122,20 @@ describe('a full cache', () => {
     expect(cache.items).to.be.within(85, 100)
   })
 
+  it('keeps no value decoded between whose reads a fifth of the cache is loaded anew', () => {
+    const bytes = messagePack().encode('x'.repeat(100))
+    const { cache, owned } = start({ maxBytes: 100 * cost('key 100', bytes.byteLength) })
+    for (const key of keys(100)) cache.storeOwned(key, content(0, { bytes }), KEEP)
+    const wasDecoded = Array.from({ length: 10 }, (_, round) => {
+      const entry = owned('key 199')
+      if (entry !== undefined) cache.decode('key 199', entry)
+      const isDecoded = entry === undefined ? 'gone' : owned('key 199')?.isDecoded
+      for (const key of keys(20, 200 + 20 * round)) cache.storeOwned(key, content(0, { bytes }), KEEP)
+      return isDecoded
+    })
+    expect(wasDecoded).to.deep.equal(Array(10).fill(false))
+  })
+
   for (const kind of ['new', 'proven']) {
     it(`keeps a few values decoded that are read all the time, among many ${kind} ones that nobody reads`, () => {
       const bytes = messagePack().encode('x'.repeat(100))
