@@ -197,7 +197,7 @@ function isFull (block: Block): boolean {
 // there until it is evicted is old garbage then, which waits for a collection of all there is.
 
 /** Others begin with 64 slots, and grow likewise: so not all are copied in one moment. */
-const FIRST_SIZE = 80
+const FIRST_SIZE = 72
 
 export class PackedKeys implements Keys {
   readonly #arena: Arena

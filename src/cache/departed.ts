@@ -1,8 +1,8 @@
-// The keys that have left a store lately. Their return tells the store how often they were used before, and how much room its new entries need.
+// The keys that have left a store lately, and popular ones for longer. Their return tells the store how often they were used before, and how much room its new entries need.
 //
 // A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon after it was dropped, a little more room would have
-// saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. A return counts 1 ÷ the remembered entries of its
-// kind.
+// saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. Only the newest mark of a row counts, and the less, the more
+// marks of its kind there are.
 //
 // Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the part of all uses that new entries have: it is
 // large only where most keys are wanted just twice.
@@ -25,7 +25,7 @@ const USES_SHIFT = 11
 const HASH_BITS = 2 ** USES_SHIFT - 1
 /** The newest marks of a row stay, however few uses they have. */
 const NEWEST = 4
-/** A key that was dropped brings back this part of its uses, and loses so many more for each mark that came into its row meanwhile. */
+/** A key that was dropped brings back this part of its uses, and loses so many more for each place that its mark has moved back in its row. */
 const USES_KEPT = 0.75
 const USES_FADED = 0.25
 /** Of the room, for new entries: at first, at least, and at most. */
@@ -77,7 +77,7 @@ export class Departed {
     this.#count(mark, 1)
   }
 
-  /** The place in a row that is given up for a new mark: an empty one, or else the oldest of those with the fewest uses. */
+  /** The place in a row that is given up for a new mark, behind the {@link NEWEST}: an empty one, or else the oldest of those with the fewest uses. */
   #leastUsed (row: number): number {
     let found = row
     let fewest = Infinity
@@ -96,7 +96,7 @@ export class Departed {
     this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) * this.#weightOfUse
   }
 
-  /** Forgets a key that is stored again. @returns its uses after the first one, this return included; 0 = it has not left lately */
+  /** Forgets a key that is stored again. @returns its uses after the first one, this return included; 0 = it is not remembered */
   comesBack (hash: number): number {
     if (this.#marks.length === 0) return 0
     const row = this.#row(hash)

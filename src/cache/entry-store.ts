@@ -402,7 +402,7 @@ export class EntryStore<V> implements Home {
     if (address[slot] !== NOWHERE) this.#arena.free(address[slot] ?? NOWHERE)
     this.#departed?.add(this.#slots.place[slot] as number, this.#slots.usesOf(slot), isDropped, items)
     this.#index.delete(slot)
-    this.#slots.free(slot)
+    this.#slots.free(slot, isDropped)
   }
 
   /** The value is old from now on; that of another member goes. */
@@ -690,7 +690,7 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * The entry for one who reads. From the fourth time on it is kept, with the value that it decodes: of the
+   * The entry for one who reads. From the fourth read on it is kept, with the value that it decodes, unless room is short and the reads are far apart: of the
    * many values that are read now and then, all that would be garbage of several times their size.
    */
   #read (key: string, slot: number): Entry<V> {
@@ -778,7 +778,7 @@ export class Slots<T> {
   demandCount = new Float32Array(FIRST_SLOTS)
   demandWhen = new Float32Array(FIRST_SLOTS)
   cost = new Int32Array(FIRST_SLOTS)
-  /** How often an entry that readers do not share yet was read in one go; see {@link SAME_USE}. */
+  /** How often an entry that readers do not share yet was read; see {@link use}. */
   reads = new Uint8Array(FIRST_SLOTS)
   /** Which entry of all that this slot has held: who remembers another number means one that is gone. */
   serial = new Uint32Array(FIRST_SLOTS)
@@ -808,6 +808,8 @@ export class Slots<T> {
   readonly #order = new UseOrder()
   readonly #time: { readonly uses: number }
   readonly #departed: Pick<Departed, 'used'> | undefined
+  /** When the store last dropped an entry for room. */
+  #droppedAt = 0
 
   /** @param departed - is told of uses; a store without new entries has none */
   constructor (time = { uses: 0 }, departed?: Pick<Departed, 'used'>) {
@@ -891,8 +893,9 @@ export class Slots<T> {
     this.#chances[slot] = Math.max(0, uses - 1)
   }
 
-  /** Empties a slot for another entry. */
-  free (slot: number): void {
+  /** Empties a slot for another entry. @param isDropped - its entry goes for lack of room */
+  free (slot: number, isDropped = false): void {
+    if (isDropped) this.#droppedAt = this.#time.uses
     this.serial[slot] = (this.serial[slot] ?? 0) + 1
     put(this.tags, slot, undefined)
     put(this.lease, slot, undefined)
@@ -904,14 +907,15 @@ export class Slots<T> {
   /** Makes a slot the one used last. */
   use (slot: number): void {
     const { uses } = this.#time
-    const since = uses - (this.usedAt[slot] as number)
+    const before = this.usedAt[slot] as number
+    const since = uses - before
     if (since > 0) {
       this.usedAt[slot] = uses
       if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
         this.#departed.used(this.usesOf(slot))
         this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
-        // to keep it decoded would spare one decoding while many values are loaded, and take the room of three
-        this.reads[slot] = 0
+        // room is short: to keep the value decoded would spare one decoding while many values are loaded, and take the room of three
+        if (this.#droppedAt > before) this.reads[slot] = 0
       }
     }
     this.#order.use(slot, this.#list[slot])

@@ -299,6 +299,19 @@ describe('groups that are full together', () => {
     expect(node.bytes).to.be.at.most(node.maxBytes)
   })
 
+  it('keep a value decoded in a small one, however much another one loads between its reads', () => {
+    const node = new NodeMemory(100 * COST, 0)
+    const group = (): GroupMemory<unknown> => new GroupMemory({ clock: new FakeClock(), maxBytes: 1e9, node, hot: false, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 })
+    const [small, busy] = [group(), group()]
+    small.storeOwned('list', content(0, { bytes: messagePack().encode([1, 2, 3]) }), KEEP)
+    for (const key of keys(300)) {
+      busy.storeOwned(key, content(), KEEP)
+      const entry = small.owned('list', 0)
+      if (entry !== undefined) small.decode('list', entry)
+    }
+    expect(small.owned('list', 0)?.isDecoded).to.equal(true)
+  })
+
   it('do not let copies drive out what they own, in whichever it is', () => {
     const node = new NodeMemory(90 * COST, 0)
     const group = (): GroupMemory<unknown> => new GroupMemory({ clock: new FakeClock(), maxBytes: 1e9, node, hot: { maxItems: 1_000, ttl: 1_000 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 })
