@@ -1,20 +1,22 @@
-// Today's members and those of the released version in one cluster: a rolling deploy from the one to the other loses nothing.
+// Today's members and those of each released version in one cluster: a rolling deploy from the one to the other loses nothing.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
-import { hasReleased, importReleased } from '../support/released.js'
+import { RELEASED, hasReleased, importReleased } from '../support/released.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
+/** The protocol of a released version, or today's code. */
+type Version = '1.0' | '1.1' | 'new'
 interface Member { node: StandaloneGroupcache, group: Group<string> }
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key-${i}`)
 const tagOf = (key: string): string => `tag-${Number(key.split('-')[1]) % 10}`
 
-describe('members of the released version and of today', function () {
+describe('members of the released versions and of today', function () {
   this.timeout(300_000)
-  let create: { old: typeof createGroupcache, new: typeof createGroupcache }
+  let create: Record<Version, typeof createGroupcache>
   let cluster: string
   let members: Member[]
   /** What the origin has, and which keys were loaded from it. */
@@ -23,7 +25,7 @@ describe('members of the released version and of today', function () {
 
   before(async function () {
     if (!hasReleased()) this.skip()
-    create = { old: (await importReleased()).createGroupcache, new: createGroupcache }
+    create = { '1.0': (await importReleased(RELEASED['1.0'])).createGroupcache, 1.1: (await importReleased(RELEASED['1.1'])).createGroupcache, new: createGroupcache }
   })
   beforeEach(() => {
     cluster = randomUUID()
@@ -36,7 +38,7 @@ describe('members of the released version and of today', function () {
   })
 
   /** One more member, once all have seen it. */
-  async function join (version: keyof typeof create, name: string): Promise<Member> {
+  async function join (version: Version, name: string): Promise<Member> {
     const discovery = members.length === 0 ? [] : [bootstrap(members.flatMap(({ node }) => node.multiaddrs.map(String)))]
     const node = await create[version]({ cluster, name, discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
     const group = node.group<string>('g', {
@@ -64,11 +66,11 @@ describe('members of the released version and of today', function () {
   }
 
   it('get, set and remove each other\'s values, by key and by tag', async () => {
-    for (const [version, name] of [['old', 'a'], ['old', 'b'], ['new', 'c'], ['new', 'd']] as const) await join(version, name)
+    for (const [version, name] of [['1.0', 'a'], ['1.0', 'b'], ['1.1', 'c'], ['1.1', 'd'], ['new', 'e'], ['new', 'f']] as const) await join(version, name)
     await expectFresh()
     expect(loads.length, 'each is loaded once').to.equal(KEYS.length)
     for (const { node: { name }, group } of members) {
-      for (const owner of ['a', 'b', 'c', 'd']) {
+      for (const owner of ['a', 'b', 'c', 'd', 'e', 'f']) {
         const key = keyOwnedBy(owner, { owner: key => group.owner(key.replace('k', 'key-')) }).replace('k', 'key-')
         origin.set(key, `set by ${name}`)
         await group.set(key, `set by ${name}`)
@@ -84,36 +86,47 @@ describe('members of the released version and of today', function () {
     }
   })
 
-  it('are replaced one after the other, while all are asked, and hand over what they have', async () => {
-    for (const name of ['a', 'b', 'c']) await join('old', name)
-    await expectFresh()
-    loads = []
-    const failures: unknown[] = []
-    const traffic = { isOver: false }
-    const busy = (async () => {
-      for (let i = 0; !traffic.isOver; i = (i + 7) % KEYS.length) {
-        const key = KEYS[i] as string
-        for (const { node, group } of members) {
-          const value = await group.get(key).catch((err: unknown) => err)
-          // one that has left meanwhile answers no more
-          if (value !== origin.get(key) && members.some(member => member.node === node)) failures.push(value)
+  for (const version of ['1.0', '1.1'] as const) {
+    it(`of ${version} are replaced one after the other, while all are asked, and hand over what they have`, async () => {
+      for (const name of ['a', 'b', 'c']) await join(version, name)
+      await expectFresh()
+      loads = []
+      const failures: unknown[] = []
+      const traffic = { isOver: false }
+      const busy = (async () => {
+        for (let i = 0; !traffic.isOver; i = (i + 7) % KEYS.length) {
+          const key = KEYS[i] as string
+          for (const { node, group } of members) {
+            const value = await group.get(key).catch((err: unknown) => err)
+            // one that has left meanwhile answers no more
+            if (value !== origin.get(key) && members.some(member => member.node === node)) failures.push(value)
+          }
+          await new Promise(resolve => { setImmediate(resolve) })
         }
-        await new Promise(resolve => { setImmediate(resolve) })
+      })()
+      for (const old of [...members]) {
+        await leave(old)
+        await join('new', old.node.name)
       }
-    })()
-    for (const old of [...members]) {
+      traffic.isOver = true
+      await busy
+      expect(failures).to.deep.equal([])
+      await expectFresh()
+      expect(loads.length, 'loaded again').to.be.at.most(KEYS.length / 10)
+    })
+
+    it(`of ${version} are replaced, the only one a moment after its values were set: these are handed over, and nothing that was removed`, async () => {
+      const old = await join(version, 'a')
+      await Promise.all(KEYS.map(key => old.group.set(key, 'set')))
+      await old.group.removeMany(KEYS.slice(0, 50))
+      const { group } = await join('new', 'b')
       await leave(old)
-      await join('new', old.node.name)
-    }
-    traffic.isOver = true
-    await busy
-    expect(failures).to.deep.equal([])
-    await expectFresh()
-    expect(loads.length, 'loaded again').to.be.at.most(KEYS.length / 10)
-  })
+      expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map((key, i) => i < 50 ? origin.get(key) : 'set'))
+    })
+  }
 
   it('find values and removals of a group that a third member lacks', async () => {
-    const old = await join('old', 'a')
+    const old = await join('1.0', 'a')
     const worker = await startNode({ cluster, name: 'worker', discovery: [bootstrap(old.node.multiaddrs.map(String))] })
     worker.group('jobs', { load: key => key })
     const { group } = await join('new', 'b')
@@ -129,15 +142,6 @@ describe('members of the released version and of today', function () {
         await each.remove(key)
       }
     }
-  })
-
-  it('are replaced, the only one a moment after its values were set: these are handed over, and nothing that was removed', async () => {
-    const old = await join('old', 'a')
-    await Promise.all(KEYS.map(key => old.group.set(key, 'set')))
-    await old.group.removeMany(KEYS.slice(0, 50))
-    const { group } = await join('new', 'b')
-    await leave(old)
-    expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map((key, i) => i < 50 ? origin.get(key) : 'set'))
   })
 })
 

@@ -1,4 +1,4 @@
-// The released version of this package, built from the project's own history, so that its members and today's can meet in a test.
+// The released versions of this package, built from the project's own history, so that their members and today's can meet in a test.
 
 import { build } from 'esbuild'
 import { execFileSync } from 'node:child_process'
@@ -10,8 +10,9 @@ import { steadyTime } from '../../src/testing/steady-time.js'
 import type { Clock } from '../../src/clock.js'
 import type * as today from '../../src/index.js'
 
-/** Its members speak version 1.0.0 of all protocols. */
-const RELEASED = '754fbee'
+/** The commits, by the protocol that their members speak. */
+export const RELEASED = { '1.0': '754fbee', 1.1: '9a2b0c8' } as const
+const FIRST = RELEASED['1.0']
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -22,21 +23,21 @@ function git (...args: string[]): Buffer {
 /** Whether the history is here: a shallow clone or a tarball has none. */
 export function hasReleased (): boolean {
   try {
-    git('cat-file', '-e', `${RELEASED}:package.json`)
+    git('cat-file', '-e', `${FIRST}:package.json`)
     return true
   } catch {
     return false
   }
 }
 
-/** Builds it where it finds the dependencies of this project, unless that was done before. @returns the folder, as a file URL, with `dist/` in it */
-export async function buildReleased (): Promise<URL> {
+/** Builds a commit where it finds the dependencies of this project, unless that was done before. @returns the folder, as a file URL, with `dist/` in it */
+export async function buildReleased (commit: string = FIRST): Promise<URL> {
   const cache = join(ROOT, 'node_modules/.cache')
-  const folder = join(cache, `groupcache-${RELEASED}`)
+  const folder = join(cache, `groupcache-${commit}`)
   if (!existsSync(folder)) {
     mkdirSync(cache, { recursive: true })
     const made = mkdtempSync(`${folder}-`)
-    execFileSync('tar', ['-x', '-C', made], { input: git('archive', RELEASED, 'src', 'package.json') })
+    execFileSync('tar', ['-x', '-C', made], { input: git('archive', commit, 'src', 'package.json') })
     await build({ entryPoints: [join(made, 'src/**/*.ts')], outdir: join(made, 'dist'), format: 'esm', target: 'node20', logLevel: 'error' })
     cpSync(join(made, 'src/side-door/page'), join(made, 'dist/side-door/page'), { recursive: true })
     try {
@@ -49,9 +50,9 @@ export async function buildReleased (): Promise<URL> {
   return pathToFileURL(`${folder}/`)
 }
 
-/** Its main entry, in this very process, whose members all go by one clock. */
-export async function importReleased (): Promise<typeof today> {
-  const folder = await buildReleased()
+/** A commit's main entry, in this very process, whose members all go by one clock. */
+export async function importReleased (commit: string = FIRST): Promise<typeof today> {
+  const folder = await buildReleased(commit)
   const released = await import(new URL('dist/clock.js', folder).href) as { systemClock: Clock }
   steadyTime()
   Object.assign(released.systemClock, systemClock)
