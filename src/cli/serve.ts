@@ -20,6 +20,7 @@ export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   announce: { type: 'string', multiple: true, value: 'ADDR', help: 'multiaddr to tell the others instead' },
   discovery: { type: 'string', multiple: true, value: 'HOW', help: 'mdns (default), host, none, dns:NAME:PORT, or a multiaddr' },
   'secret-file': { type: 'string', value: 'FILE', help: 'holds the cluster\'s secret; or GROUPCACHE_SECRET' },
+  folder: { type: 'string', value: 'PATH', help: 'where values outlive a restart of everything; all members have to share it' },
   'http-host': { type: 'string', value: 'ADDR', help: 'where the side door listens; default 127.0.0.1; beyond loopback it wants a token' },
   'http-port': { type: 'string', short: 'p', value: 'PORT', help: 'default 4580; 0 = any' },
   'token-file': { type: 'string', value: 'FILE', help: 'holds the side door\'s token; or GROUPCACHE_TOKEN' },
@@ -125,6 +126,7 @@ export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_
       listen: layers.list('listen') ?? (isLocal ? ['/ip4/127.0.0.1/tcp/0'] : undefined),
       announce: layers.list('announce'),
       discovery: discoveryOf(discovery),
+      folder: layers.text('folder'),
       secret: secrets.length > 1 ? secrets : secrets[0],
       ...(isStore ? { store: true, weight: layers.number('weight'), maxBytes: layers.number('max-bytes', SIZES) } : {})
     }),
@@ -250,6 +252,8 @@ async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAG
     const open = await createSideDoor({ ...door, groups, cache, metrics: () => register.metrics() }).catch((err: NodeJS.ErrnoException) => {
       throw err.code === 'EADDRINUSE' ? new CliError(`${err.message}: choose another port by --http-port, 0 for any that is free`, 1) : err
     })
+    // whoever waits for these lines finds the values of the folder
+    if (node.folder !== undefined) await cache.ready({ members: 1 })
     shell.print(`member ${cache.name} of cluster ${cache.cluster} at ${cache.multiaddrs.join(' ')}`)
     shell.print(`side door at ${open.url}, groups ${Object.keys(groups ?? {}).map(name => JSON.stringify(name)).join(', ')}`)
     await new Promise<void>(resolve => {

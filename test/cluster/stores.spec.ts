@@ -1,9 +1,13 @@
 // Members that keep values of groups for which they have no code.
 
 import { expect } from 'chai'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { Recipient } from '../../src/cluster/recipient.js'
-import { json } from '../../src/index.js'
+import { bootstrap, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
+import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions, LoadContext } from '../../src/index.js'
@@ -120,5 +124,30 @@ describe('stores, and members that only ask', () => {
     const failure = await first.get('k').then(() => undefined, (err: Error) => err)
     expect(failure).to.include({ name: 'LoadError' })
     expect(failure?.cause).to.include({ message: 'no such user', code: 'ENOUSER' })
+  })
+})
+
+describe('a store with a folder', () => {
+  let folder: string
+  before(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-store-')) })
+  after(async () => {
+    await stopNodes()
+    await rm(folder, { recursive: true })
+  })
+
+  it('has its values after a restart of everything, where the applications share the folder', async () => {
+    const loads: string[] = []
+    for (const life of ['first', 'second']) {
+      const store = await startNode({ name: 'store', store: true, folder })
+      const app = await startNode({ name: 'app', weight: 0, folder, discovery: [bootstrap([addressOf(store)])] })
+      const group = app.group<string>('g', { load: async key => { loads.push(key); return `${key} of the ${life} life` } })
+      await app.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+      if (life === 'second') await until(() => store.stats().groups['g']?.items === KEYS.length, { what: 'the values are taken up' })
+      expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map(key => `${key} of the first life`))
+      await until(() => store.stats().groups['g']?.items === KEYS.length, { what: 'the store has all values' })
+      await app.stop()
+      await store.stop()
+    }
+    expect(loads).to.have.length(KEYS.length)
   })
 })

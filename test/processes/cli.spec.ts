@@ -74,6 +74,17 @@ describe('the command line', function () {
     expect((await command(['check', '--lenient', '--url', a.url])).code).to.equal(0)
   })
 
+  it('serves what it had before a restart, with --folder', async () => {
+    const origin = await HttpOrigin.start((request, response) => response.setHeader('cache-control', 'max-age=3600').end(`page ${request.url}`))
+    const args = ['--origin', `${origin.url}/{key}`, '--folder', join(folder, 'values')]
+    for (const life of ['first', 'second']) {
+      const member = await serve('m0', [], args)
+      expect(await (await fetch(`${member.url}/v1/default/x`)).text()).to.equal('page /x')
+      expect(origin.asked, life).to.deep.equal(['/x'])
+      expect(await member.kill('SIGTERM')).to.equal(0)
+    }
+  })
+
   it('says in one line, with exit code 2, that there is nobody to ask, or that it may not', async () => {
     const [member] = await cluster(1, [], { GROUPCACHE_TOKEN: TOKEN }) as [Served]
     const stranger = await HttpOrigin.start((_request, response) => response.setHeader('content-type', 'application/json').end('{"hello":1}'))
