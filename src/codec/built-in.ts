@@ -1,6 +1,7 @@
 // The codecs `bytes` and `json`, and how the codecs that come with groupcache are told from others.
 
 import { markAsUntransferable } from 'node:worker_threads'
+import { DEFAULT_FORMAT } from '../constants.js'
 import { show } from '../errors.js'
 import { ofProcess } from '../tables/of-process.js'
 import type { Codec } from '../interface/group.js'
@@ -42,12 +43,11 @@ export function encodeWith<V> (codec: Codec<V>, value: V, tell: Tell): Uint8Arra
   return telling === undefined ? codec.encode(value) : telling(value, tell)
 }
 
-/** V8 keeps so many bytes on its heap until somebody asks for their buffer, which takes far longer than to copy them. */
-const MOST_ON_HEAP = 64
-
-/** Whether what a codec encoded is known to be all of its memory, and nobody else's. */
+/** Whether what a codec encoded is all of its memory, and nobody else's. */
 export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
-  return encoded.byteLength > MOST_ON_HEAP && traitsOf(codec) !== undefined && encoded.byteLength === encoded.buffer.byteLength
+  const format = traitsOf(codec)?.format
+  // messagePack() never returns a view. V8 keeps short bytes on its heap until somebody asks for their buffer, which takes longer than to encode them
+  return format === DEFAULT_FORMAT || (format !== undefined && encoded.byteLength === encoded.buffer.byteLength)
 }
 
 /**
