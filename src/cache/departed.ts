@@ -1,8 +1,8 @@
 // The keys that have left a store lately, and popular ones for longer. Their return tells the store how often they were used before, and how much room its new entries need.
 //
 // A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon after it was dropped, a little more room would have
-// saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. Only the newest mark of a row counts, and the less, the more
-// marks of its kind there are.
+// saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its row,
+// and is divided by the number of marks of its kind.
 //
 // Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the part of all uses that new entries have: it is
 // large only where most keys are wanted just twice.

@@ -690,8 +690,8 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * The entry for one who reads. From the fourth read on it is kept, with the value that it decodes, unless room is short and the reads are far apart: of the
-   * many values that are read now and then, all that would be garbage of several times their size.
+   * The entry for one who reads. From the fourth read on the store keeps it, with the value that it decodes, unless room is short and the reads are far apart.
+   * To keep the many values that are read now and then would leave garbage of several times their size.
    */
   #read (key: string, slot: number): Entry<V> {
     const { reader, buffer, reads, tags, freshUntil, lease } = this.#slots
@@ -914,7 +914,7 @@ export class Slots<T> {
       if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
         this.#departed.used(this.usesOf(slot))
         this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
-        // room is short: to keep the value decoded would spare one decoding while many values are loaded, and take the room of three
+        // the store lacks room, and counts these reads anew: a decoded value would drive out others, and spare a decoding only now and then
         if (this.#droppedAt > before) this.reads[slot] = 0
       }
     }

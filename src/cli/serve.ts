@@ -252,7 +252,7 @@ async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAG
     const open = await createSideDoor({ ...door, groups, cache, metrics: () => register.metrics() }).catch((err: NodeJS.ErrnoException) => {
       throw err.code === 'EADDRINUSE' ? new CliError(`${err.message}: choose another port by --http-port, 0 for any that is free`, 1) : err
     })
-    // whoever waits for these lines finds the values of the folder
+    // the member takes up the values of its folder, for two seconds at the most, before it says that it is there
     if (node.folder !== undefined) await cache.ready({ members: 1 })
     shell.print(`member ${cache.name} of cluster ${cache.cluster} at ${cache.multiaddrs.join(' ')}`)
     shell.print(`side door at ${open.url}, groups ${Object.keys(groups ?? {}).map(name => JSON.stringify(name)).join(', ')}`)

@@ -4,6 +4,7 @@ import { NodeMemory } from '../../../src/cache/node-memory.js'
 import { messagePack } from '../../../src/codec/message-pack.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { KEEP, content, cost, start, underLease } from './cache-fixture.js'
+import type { Entry } from '../../../src/cache/entry.js'
 
 const COST = cost('key 100', 10)
 const keys = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
@@ -155,6 +156,15 @@ describe('a full cache', () => {
       expect(read.filter(key => owned(key)?.isDecoded !== true)).to.deep.equal([])
     })
   }
+
+  it('counts a text again that it has let go of and decodes anew', () => {
+    const { cache, owned } = start()
+    cache.storeOwned('key', content(0, { bytes: messagePack().encode('text') }), KEEP)
+    const entry = Array.from({ length: 4 }, () => owned('key')).at(-1) as Entry<unknown>
+    cache.decode('key', entry)
+    entry.dropDecoded()
+    expect([cache.decode('key', entry), entry.isDecoded]).to.deep.equal(['text', true])
+  })
 
   it('counts no decoded value that it has let go of with an expiry', () => {
     const { cache, owned } = start({ staleWhileRevalidate: 1_000 })

@@ -188,6 +188,15 @@ describe('messagePack()', () => {
     }
   })
 
+  it('shows nothing of an earlier value to one that points beyond its end', () => {
+    // a list of two with msgpackr's bundled strings: those of the first lie beyond the end, and those of the second hide that from msgpackr
+    const pointing = Buffer.from('92' + 'd6620000001fc105' + 'd66200000005c0a0a0', 'hex')
+    codec.decode(Buffer.concat([Buffer.from('c440', 'hex'), Buffer.alloc(32), Buffer.from('\xa0\xa5first', 'latin1'), Buffer.alloc(25)]))
+    let found: unknown
+    const err = thrownBy(() => { found = codec.decode(pointing) })
+    expect(inspect([found, err])).to.not.include('first')
+  })
+
   it('keeps nothing large after it has encoded something large, and gives out what is the whole of its buffer', () => {
     for (const length of [10, 100_000, 5_000_000, 10]) {
       const encoded = codec.encode('x'.repeat(length))
