@@ -136,7 +136,7 @@ export class Cluster {
       onReadmitted: id => { this.#readmit(id) },
       network: {
         protocols: requestProtocols(prefix),
-        relayProtocol: `${prefix}/relay/1.1.0`,
+        relayProtocol: `${prefix}/relay/1.2.0`,
         timeout: init.rpcTimeout,
         dialler: this.#dialler,
         registrar: components.registrar,

@@ -67,6 +67,8 @@ export class Link {
   readonly #opened = new LeakyCount(SHARE * RATES.streams.perSecond)
   /** Set while a peer that was given up is tried all the same. */
   #reaching: Promise<Requester> | undefined
+  /** How often a connection to the peer was found to work. */
+  #connections = 0
 
   constructor (peer: PeerId, settings: LinkSettings, events: LinkEvents) {
     this.#peer = peer
@@ -182,7 +184,14 @@ export class Link {
   /** @param isWanted - the peer was not cut off, nor this node stopped, while its stream was being opened */
   async #connect (isWanted: () => boolean): Promise<Requester> {
     const since = this.#settings.clock.now()
-    const { stream, via } = await this.#openStream(isWanted)
+    const connections = this.#connections
+    let way = await this.#openStream(isWanted)
+    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a member that leads to it; 3. the peer connects; 4. that member is found
+    if (way.via !== undefined && connections !== this.#connections && isWanted()) {
+      way.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
+      way = await this.#openStream(isWanted)
+    }
+    const { stream, via } = way
     if (!isWanted()) {
       const err = this.#state?.name === 'failed' ? this.#state.error : new ConnectionLostError(this.#settings.isStarted ? 'the peer was given up' : 'this node was stopped')
       stream.abort(err)
@@ -202,6 +211,7 @@ export class Link {
 
   /** There is a connection to the peer, which is better than a way through another member. What is under way is asked anew. */
   goStraight (): void {
+    this.#connections++
     if (this.via !== undefined) this.open?.close(new ConnectionLostError('there is a connection to the peer again'))
   }
 

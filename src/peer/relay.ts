@@ -13,7 +13,7 @@ import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
 export interface RelayInit {
-  /** Of its name: the requests on such a stream are those of protocol 1.1. */
+  /** The version in its name says which requests the two ends speak on such a stream. */
   protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isConnected'>
   registrar: Pick<Registrar, 'handle' | 'unhandle'>

@@ -127,6 +127,23 @@ describe('stores, and members that only ask', () => {
   })
 })
 
+describe('a store that reaches an application only through another member', () => {
+  after(stopNodes)
+
+  it('keeps what that application loads for as long as the group says', async () => {
+    const middle = await startNode({ name: 'middle', store: true })
+    // neither has an open port
+    const store = await startNode({ name: 'store', store: true, listen: [], discovery: [bootstrap([addressOf(middle)])] })
+    const app = await startNode({ name: 'app', weight: 0, listen: [], discovery: [bootstrap([addressOf(middle)])] })
+    const group = app.group<string>('g', { ttl: 600_000, load: key => key })
+    await Promise.all([middle, store, app].map(node => node.ready({ members: 3, signal: AbortSignal.timeout(60_000) })))
+    const key = KEYS.find(key => group.owner(key).name === 'store') as string
+    await group.get(key)
+    expect(store.stats().groups['g']).to.include({ items: 1 })
+    expect((await store.group<string>('g').getEntry(key)).ttl).to.be.above(400_000)
+  })
+})
+
 describe('a store with a folder', () => {
   let folder: string
   before(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-store-')) })

@@ -123,7 +123,7 @@ export class SimNode implements Host {
       makeOffers: (other, offers, onTaken, signal) => this.transport.offer(other, offers, onTaken, signal),
       onNameChecked: () => {},
       onHandOver: ({ reason, offered, taken, isDone }) => { if (isDone) trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`) },
-      network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.1.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }
+      network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.2.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }
     })
     this.membership = new Membership({
       self,

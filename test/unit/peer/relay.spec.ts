@@ -23,7 +23,7 @@ async function start ({ isWelcome = true, isConnected = true, mayPass = true } =
   const opened: FakeStream[] = []
   const relayOf = async (self: PeerId): Promise<Relay> => {
     const relay = new Relay({
-      protocol: '/relay/1.1.0',
+      protocol: '/relay/1.2.0',
       dialler: {
         isConnected: () => isConnected,
         openStream: async peer => {
@@ -117,14 +117,14 @@ async function startNetwork (): Promise<{ network: Network, come: (from: PeerId)
   const handlers = new Map<string, StreamHandler>()
   const network = lonelyNetwork({
     protocols: ['/rpc/1.2.0'],
-    relayProtocol: '/relay/1.1.0',
+    relayProtocol: '/relay/1.2.0',
     registrar: { handle: async (protocol, handler) => { handlers.set(String(protocol), handler) }, unhandle: async () => {} }
   })
   await network.start()
   const come = async (from: PeerId): Promise<string> => {
     const [here, there] = FakeStream.pair()
     const heard = heardOn(here)
-    void handlers.get('/relay/1.1.0')?.(there.stream, { remotePeer: MIDDLE } as Connection)
+    void handlers.get('/relay/1.2.0')?.(there.stream, { remotePeer: MIDDLE } as Connection)
     const request = `from ${from.toString()}`
     here.send(Buffer.from(`${String.fromCharCode(request.length)}${request}`))
     await settled()
