@@ -337,7 +337,7 @@ export class RingPeers extends GroupRing implements Peers {
 
   lacksLoader (member: string): boolean {
     // a released member that says nothing of its groups is no store
-    if (this.#init.roster.view.isSilent(member) && this.network.peer(member).understands({ minor: 2 }) === true) return false
+    if (this.#init.roster.view.isSilent(member) && this.network.peer(member).understands({ minor: 2 }) !== false) return false
     if (this.#group !== undefined) this.#init.roster.rest(member, this.#group)
     return true
   }

@@ -7,7 +7,7 @@
 import { Entry } from '../cache/entry.js'
 import { MAX_ASKED, TAKE_OVER_WINDOW } from '../constants.js'
 import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure, messageOf } from '../errors.js'
-import { WAITS } from '../wire/messages.js'
+import { PING, WAITS } from '../wire/messages.js'
 import type { GroupMemory } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
@@ -73,7 +73,8 @@ export class OtherLoaders<V> {
   async #loadAt (id: string, key: string, caller: Abortable): Promise<Loaded | undefined> {
     const { name, cache, encoder, peers, clock } = this.#init
     const peer = peers.network.peer(id)
-    if (peer.understands(LOADING) === undefined) await peer.touch()
+    // this throws where no stream opens: a member that is taken for an earlier one brings a value that lives for seconds
+    if (peer.understands(LOADING) === undefined) await peer.call(PING, undefined)
     const isNew = peer.understands(LOADING) === true
     // it may join a load that began earlier: what it brings is kept only if nothing was removed lately
     const check = isNew ? undefined : peers.takeOverCheck({ id, since: clock.now() - TAKE_OVER_WINDOW }, name, key, 0)
