@@ -5,6 +5,7 @@ import { seeded } from '../seeds.js'
 import { IDS as MORE_IDS } from './ids.js'
 import { Origin } from './origin.js'
 import { Scheduler } from './sim-clock.js'
+import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
@@ -32,14 +33,15 @@ export class CalmCluster {
   readonly #scheduler = new Scheduler()
   readonly #network: SimNetwork
 
-  constructor (seed: number, options: SimNodeInit['options'] = {}, makers?: SimNodeInit['makers'], isUnnamed = false, places: readonly Place[] = IDS.map(() => ({}))) {
+  constructor (seed: number, options: SimNodeInit['options'] = {}, makers?: SimNodeInit['makers'], isUnnamed = false, places: readonly Place[] = IDS.map(() => ({})), hasFolder = false) {
     const scheduler = this.#scheduler
     const random = seeded(seed)
     const network = this.#network = new SimNetwork(scheduler, random, { latency: 1, jitter: 1, spikes: 0, spike: 0, loss: 0 })
     let last = 0
     const trace = new Trace(false, () => scheduler.now)
     const origin = this.origin = new Origin({ random, stamp: () => ++last, now: () => scheduler.now, failing: 0, slow: 0, hanging: 0, trace, onLoad: () => {}, onPrevious: () => {} })
-    const node = (id: string, i: number): SimNode => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing: TIMINGS.lan, random, skew: () => 0, trace, place: places[i] ?? {} })
+    const machine = hasFolder ? new SimMachine(() => scheduler.now) : undefined
+    const node = (id: string, i: number): SimNode => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing: TIMINGS.lan, random, skew: () => 0, trace, place: places[i] ?? {}, machine })
     this.nodes = ALL_IDS.slice(0, places.length).map(node) as unknown as CalmCluster['nodes']
   }
 

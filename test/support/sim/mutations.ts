@@ -26,6 +26,7 @@ import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
 import { oldBehindFirewalls } from './behind-firewalls.js'
 import { oldAfterLateClear } from './late-clear.js'
+import { oldBesideUnmet } from './never-met.js'
 import { oldAtNewcomer } from './newcomer.js'
 import { FORGET } from '../../../src/wire/messages.js'
 import type { TimingPreset } from '../../../src/interface/groupcache.js'
@@ -209,7 +210,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   { name: 'the owner forgets last', apply: forgetsLast },
   { name: 'a set does not forget what was before', apply: () => duringCoordinator('set', () => patch(CacheGroup<unknown>, 'forget', () => nothing)) },
-  { name: 'who is told tells nobody in its turn', from: 45, apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => [])) },
+  { name: 'who is told tells nobody in its turn', from: 228, apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => [])) },
   // either end of a take-over sees to it alone, so both have to be out
   { name: 'what waits for its new owner is removed neither there nor by the one that takes it over', kind: 'deploys', from: 15, apply: () => all(missesMoved(), patch(RecentRemovals, 'tickets', () => () => []), patch(TakeOverCheck, 'hasOutlived', () => () => true)) },
   { name: 'what waits for its new owner is not removed, and kept when it comes back', kind: 'deploys', apply: () => all(missesMoved(), keepsWhatComesBack()) },
@@ -235,11 +236,11 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
   { name: 'a ttl stands still while nobody runs', kind: 'restarts', from: 93, apply: () => patch(SimMachine, 'moment', () => () => ({ time: 0, uptime: 0 })) },
   { name: 'a clock that was set back is believed', kind: 'restarts', from: 576, apply: () => patch(SimMachine, 'moment', moment => function (this: SimMachine) { return { ...moment.call(this), uptime: 0 } }) },
-  // each of these two in one run of some thousands
-  { name: 'processes that lived at the same time are taken to have met', kind: 'restarts', from: 101_448, apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) { return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record) }) },
+  { name: 'processes that lived at the same time are taken to have met', story: oldBesideUnmet, apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) { return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record) }) },
   {
     name: 'a process that is alone for a moment keeps values, though the cluster has members elsewhere',
     kind: 'restarts',
+    // one run in some thousands
     from: 111_100,
     apply: () => patch(SimMachine, 'storageOf', storageOf => function (this: SimMachine, ...args) {
       const storage = storageOf.apply(this, args)
