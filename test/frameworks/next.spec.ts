@@ -11,9 +11,32 @@ import type { Browser, Page } from 'playwright-core'
 
 /** Of the versions that are maintained, and whether its pages have "use cache". */
 const SITES: ReadonlyArray<[version: string, isCached: boolean]> = [['16', false], ['16', true], ['15', false]]
+/** Has one test of its own. */
+const EARLIER: [version: string, isCached: boolean] = ['~16.1', true]
 const THINGS = ['1', '2', '3', '4']
 /** Milliseconds more than at the instance where it failed first. */
 const SLOWER = 2_000
+
+/** By version and kind, sites that are being built or were. */
+const builds = new Map<string, Promise<NextSite>>()
+
+async function build (version: string, isCached: boolean): Promise<NextSite> {
+  const site = await NextSite.install(version)
+  await site.build(isCached).catch(async (err: unknown) => {
+    await site.remove()
+    throw err
+  })
+  return site
+}
+
+/** Builds take most of the time. The first one runs beside other specs; with the second, all others run, and end before a test measures time. */
+async function built (version: string, isCached: boolean): Promise<NextSite> {
+  for (const site of builds.size === 0 ? [[version, isCached] as const] : [...SITES, EARLIER]) {
+    if (!builds.has(site.join())) builds.set(site.join(), build(site[0], site[1]))
+  }
+  await Promise.allSettled(builds.values())
+  return builds.get([version, isCached].join()) as Promise<NextSite>
+}
 
 /** @returns what a function with "use cache" has made */
 async function counted ({ url }: Instance, id: string): Promise<string> {
@@ -45,8 +68,7 @@ for (const [version, isCached] of SITES) {
     before(async function () {
       if (CHROMIUM === undefined) leaveOut(this, 'there is no Chromium here (apt-get install chromium)')
       if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
-      site = await NextSite.install(version)
-      await site.build(isCached)
+      site = await built(version, isCached)
       browser = await openBrowser();
       [a, b] = await Promise.all([site.start(), site.start()])
       // a server that has never rendered takes longer for it than others wait
@@ -202,8 +224,7 @@ describe('two instances of a site of Next.js 16.1 with "use cache"', function ()
   let site: NextSite | undefined
   before(async function () {
     if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
-    site = await NextSite.install('~16.1')
-    await site.build(true)
+    site = await built(...EARLIER)
   })
   after(() => site?.remove())
 
