@@ -130,7 +130,7 @@ export class Coordinator {
   learn (missed: readonly Announced[], from: string): void {
     const { ring, groups, removals } = this.#init
     const tell = this.#toldLate(missed.length)
-    const sets = new LateSets(removals)
+    const sets = new LateSets(removals, this.#tickets)
     const ofAll: Announced[] = []
     for (const announced of missed) {
       const { ticket, removal } = announced
@@ -289,12 +289,14 @@ export class Coordinator {
 /** Values that were set here, as another member tells of them: those that it knows to have been removed after that, and this member before. */
 class LateSets {
   readonly #removals: RemovalLog
+  readonly #tickets: Pick<Tickets, 'undo'>
   /** The ticket of each set, by group and key. */
   readonly #sets = new Map<string, Map<string, Ticket>>()
   #order: ReadonlyMap<Ticket, number> | undefined
 
-  constructor (removals: RemovalLog) {
+  constructor (removals: RemovalLog, tickets: Pick<Tickets, 'undo'>) {
     this.#removals = removals
+    this.#tickets = tickets
   }
 
   add ({ ticket, removal }: Announced): void {
@@ -303,7 +305,7 @@ class LateSets {
     for (const key of namesOf(removal)) ofGroup.set(key, ticket)
   }
 
-  /** The keys whose values may be from before a removal that the other member tells of next. */
+  /** The keys whose values may be from before a removal that the other member tells of next. Each set is named once: when it is told of again, the key has a newer value. */
   removedBy ({ ticket, removal }: Announced): string[] {
     const sets = this.#sets.get(removal.group)
     if (sets === undefined) return []
@@ -312,7 +314,10 @@ class LateSets {
     if (named.length === 0) return named
     const order = this.#order ??= this.#removals.order()
     const removedAt = order.get(ticket) ?? -Infinity
-    return named.filter(key => removedAt < (order.get(sets.get(key) as Ticket) ?? Infinity))
+    return named.filter(key => {
+      const set = sets.get(key) as Ticket
+      return removedAt < (order.get(set) ?? Infinity) && this.#tickets.undo(set)
+    })
   }
 }
 

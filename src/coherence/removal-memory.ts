@@ -260,6 +260,8 @@ export class Tickets {
   readonly #seen = new RecentNumbers(MAX_TICKETS, slot => { this.#underWay[slot] = undefined })
   // by slot
   #part = new Uint8Array(FIRST_SIZE)
+  /** 1 = see {@link undo}. */
+  #undone = new Uint8Array(FIRST_SIZE)
   /** What came of the work; NaN = it is under way, or this member only had to forget. */
   #outcome = new Float64Array(FIRST_SIZE)
   readonly #underWay: Array<Promise<number> | undefined> = []
@@ -286,6 +288,15 @@ export class Tickets {
     return slot === undefined ? undefined : PARTS[this.#part[slot] as number]
   }
 
+  /** The value that was set under a ticket has been forgotten for a later removal. @returns false = that was done before */
+  undo (ticket: Ticket): boolean {
+    const slot = this.#seen.find(ticket)
+    if (slot === undefined) return true
+    const isNews = this.#undone[slot] === 0
+    this.#undone[slot] = 1
+    return isNews
+  }
+
   /** @param work - if it fails, this member knows nothing of the removal any more: it may be tried again */
   add (ticket: Ticket, work?: Promise<number>, part: Part = 'removal'): void {
     const now = this.#clock.now()
@@ -293,6 +304,7 @@ export class Tickets {
     const slot = this.#seen.put(ticket, now)
     if (slot >= this.#part.length) this.#grow()
     this.#part[slot] = PARTS.indexOf(part)
+    this.#undone[slot] = 0
     this.#outcome[slot] = NaN
     this.#underWay[slot] = work
     // by then another ticket may be in that slot, or other work on this one under way
@@ -310,6 +322,7 @@ export class Tickets {
   #grow (): void {
     const size = 2 * this.#part.length
     this.#part = wider(this.#part, new Uint8Array(size))
+    this.#undone = wider(this.#undone, new Uint8Array(size))
     this.#outcome = wider(this.#outcome, new Float64Array(size))
   }
 }

@@ -229,6 +229,17 @@ describe('a member that is told of a removal', () => {
     expect(group.done.at(-1)).to.equal('forget k')
   })
 
+  it('does not forget a newer value when it is told of these two once more', async () => {
+    const { group, coordinator } = start('me', 'b')
+    await coordinator.forget('b', 8, keys('k'))
+    await coordinator.set(7, replacement, 'owner')
+    const missed = [{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }]
+    coordinator.learn(missed, 'b')
+    const done = [...group.done]
+    coordinator.learn(missed, 'b')
+    expect(group.done).to.deep.equal(done)
+  })
+
   it('tells whom it would ask, when that is somebody else, before it confirms', async () => {
     const { network, coordinator } = start('b', 'me', 'c')
     const confirmed = Promise.withResolvers<void>()
