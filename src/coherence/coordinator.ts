@@ -305,7 +305,7 @@ class LateSets {
     for (const key of namesOf(removal)) ofGroup.set(key, ticket)
   }
 
-  /** The keys whose values may be from before a removal that the other member tells of next. Each set is named once: when it is told of again, the key has a newer value. */
+  /** The keys whose values may be from before a removal that the other member tells of next. This notes each set that it names, and names none twice: by then the key may have a newer value. */
   removedBy ({ ticket, removal }: Announced): string[] {
     const sets = this.#sets.get(removal.group)
     if (sets === undefined) return []

@@ -260,7 +260,7 @@ export class Tickets {
   readonly #seen = new RecentNumbers(MAX_TICKETS, slot => { this.#underWay[slot] = undefined })
   // by slot
   #part = new Uint8Array(FIRST_SIZE)
-  /** 1 = see {@link undo}. */
+  /** 1 = this member has forgotten the value that was set under the ticket. */
   #undone = new Uint8Array(FIRST_SIZE)
   /** What came of the work; NaN = it is under way, or this member only had to forget. */
   #outcome = new Float64Array(FIRST_SIZE)
@@ -288,7 +288,7 @@ export class Tickets {
     return slot === undefined ? undefined : PARTS[this.#part[slot] as number]
   }
 
-  /** The value that was set under a ticket has been forgotten for a later removal. @returns false = that was done before */
+  /** Notes that this member forgets the value that was set under a ticket, for a later removal. @returns false = it has done that before */
   undo (ticket: Ticket): boolean {
     const slot = this.#seen.find(ticket)
     if (slot === undefined) return true

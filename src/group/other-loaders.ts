@@ -73,7 +73,7 @@ export class OtherLoaders<V> {
   async #loadAt (id: string, key: string, caller: Abortable): Promise<Loaded | undefined> {
     const { name, cache, encoder, peers, clock } = this.#init
     const peer = peers.network.peer(id)
-    // this throws where no stream opens: a member that is taken for an earlier one brings a value that lives for seconds
+    // the ping throws where no stream opens; else this node would ask as of an earlier version, and keep the value for seconds only
     if (peer.understands(LOADING) === undefined) await peer.call(PING, undefined)
     const isNew = peer.understands(LOADING) === true
     // it may join a load that began earlier: what it brings is kept only if nothing was removed lately

@@ -67,7 +67,7 @@ export class Link {
   readonly #opened = new LeakyCount(SHARE * RATES.streams.perSecond)
   /** Set while a peer that was given up is tried all the same. */
   #reaching: Promise<Requester> | undefined
-  /** How often a connection to the peer was found to work. */
+  /** How often this node has found that a connection to the peer works. */
   #connections = 0
 
   constructor (peer: PeerId, settings: LinkSettings, events: LinkEvents) {

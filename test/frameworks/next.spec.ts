@@ -11,7 +11,7 @@ import type { Browser, Page } from 'playwright-core'
 
 /** Of the versions that are maintained, and whether its pages have "use cache". */
 const SITES: ReadonlyArray<[version: string, isCached: boolean]> = [['16', false], ['16', true], ['15', false]]
-/** Has one test of its own. */
+/** The last test of this file has this site. */
 const EARLIER: [version: string, isCached: boolean] = ['~16.1', true]
 const THINGS = ['1', '2', '3', '4']
 /** Milliseconds more than at the instance where it failed first. */

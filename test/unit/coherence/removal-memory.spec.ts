@@ -197,6 +197,18 @@ describe('removals that a node was told of lately', () => {
 const KEPT_FOR = REMOVALS_KEPT_FOR + MISSED_MARGIN
 
 describe('tickets', () => {
+  it('say once of each set that it is undone, also where they have grown, and anew of a set that is stored again', () => {
+    const tickets = new Tickets(new FakeClock())
+    const sets = Array.from({ length: 200 }, (_, i) => i + 1)
+    for (const set of sets) {
+      tickets.add(set, undefined, 'replacement')
+      expect(tickets.undo(set)).to.equal(true)
+    }
+    expect(sets.filter(set => tickets.undo(set))).to.deep.equal([])
+    tickets.add(1, undefined, 'replacement')
+    expect(tickets.undo(1)).to.equal(true)
+  })
+
   it('are known once they were added, with the work there is to wait for', () => {
     const tickets = new Tickets(new FakeClock())
     const work = Promise.resolve(5)
