@@ -39,9 +39,9 @@ export class Concurrency {
     this.#limit = limit
   }
 
-  /** Some work waits for a place. */
-  get isCrowded (): boolean {
-    return this.#waiting.length + this.#urgent.length > 0
+  /** How many pieces of work wait for a place. */
+  get waiting (): number {
+    return this.#waiting.length + this.#urgent.length
   }
 
   /** Runs `work` when there is a place for it. Callers get places in the order in which they came, urgent ones before all others. */

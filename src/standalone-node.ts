@@ -156,6 +156,9 @@ function privateKeyOption (value: PrivateKey): PrivateKey {
 function gossipsubSettingsOf ({ cluster, membership }: Pick<Settings, 'cluster' | 'membership'>): Partial<GossipsubOpts> {
   return {
     ...gossipsubSettings,
+    // members send their news to all; gossipsub would also tell a quarter of them each second which news it has
+    gossipFactor: 0,
+    Dlazy: 3,
     // encodes what it says once for all
     batchPublish: true,
     // of a message on any other one the signature would be verified as well

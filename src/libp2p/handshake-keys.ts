@@ -2,7 +2,7 @@
 // millisecond for that, ten times as long as for the use itself. Here a key is read once, and kept. Noise has an option for this; all that is used is public.
 
 import { createPrivateKey, createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from 'node:crypto'
-import type { ICryptoInterface, KeyPair } from '@libp2p/noise'
+import type { ICryptoInterface, KeyPair, NoiseComponents } from '@libp2p/noise'
 import type { KeyObject } from 'node:crypto'
 
 type Bytes = Parameters<ICryptoInterface['generateX25519SharedKey']>[0]
@@ -41,6 +41,22 @@ export function areKeysKept (keys: HandshakeKeys): boolean {
   } catch {
     return false
   }
+}
+
+/** The same components for one Noise, which signs its static key anew in each handshake: with these it gets the same signature again. */
+export function signingOnce (components: NoiseComponents): NoiseComponents {
+  const { privateKey } = components
+  let last: { readonly data: Buffer, readonly signature: Uint8Array } | undefined
+  const sign: typeof privateKey.sign = async (bytes, options) => {
+    const data = Buffer.from(bytes.subarray())
+    if (last?.data.equals(data) === true) return last.signature
+    const signature = await privateKey.sign(data, options)
+    last = { data, signature }
+    return signature
+  }
+  const { type, raw, publicKey } = privateKey
+  // libp2p's components are a proxy, which cannot be copied
+  return Object.create(components, { privateKey: { value: { type, raw, publicKey, sign, equals: (other: unknown) => privateKey.equals(other) } } }) as NoiseComponents
 }
 
 /**

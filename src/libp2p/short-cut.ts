@@ -1,12 +1,13 @@
 // What need not wait takes a short way. A message passes four layers between a stream and its socket: Yamux, Noise, TCP, and Node's own. Each has lists and
 // queues, and tells the next one by an event; for a small request that takes longer than all that is done with it. While nothing waits in any of
 // these, a message can go through all of them in one step, in frames that any peer reads, and with the same outcome for each layer.
-// The short way also knows when nobody reads the encrypted bytes any more, and releases them.
+// The short way also knows when nobody reads the encrypted bytes any more, and releases them. Small frames of other streams leave together, see SmallFrames.
 //
 // There is no option for that. So this replaces a method of our streams, and one of their connections, where all is as it is known to be. In any other
 // case, and wherever something waits, is paused, or ends, the usual way is taken.
 
 import { Uint8ArrayList } from 'uint8arraylist'
+import { afterPromises, rightAfter } from '../clock.js'
 import { MIN_RELEASED_BYTES, release } from '../tables/release.js'
 import { lapsed } from './lapsed.js'
 import { trafficOf } from './traffic-meters.js'
@@ -56,9 +57,11 @@ interface YamuxStream extends Layer {
 }
 
 interface Muxer {
+  status: string
   maConn: Noise
   streams: YamuxStream[]
   decoder: { buffer: { byteLength: number } }
+  send: (frame: Bytes) => boolean
   onData: (data: Bytes) => void
   abort: (err: Error) => void
   /** Makes one that either end opens. */
@@ -137,7 +140,7 @@ export function listenShortly (stream: Stream, listener: (message: Message) => v
 function isKnown (muxer: Partial<Muxer> | undefined, tcp: Partial<Tcp>): muxer is Muxer {
   const noise: Partial<Noise> | undefined = muxer?.maConn
   return noise !== undefined && isLayer(tcp) && isLayer(noise) && noise.stream !== undefined && typeof tcp.socket?.write === 'function' && typeof noise.handshake?.encrypt === 'function' && typeof noise.decoder?.decode === 'function' &&
-    typeof noise.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
+    typeof noise.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer.send === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
 }
 
 function isLayer (layer: Partial<Layer> | undefined): boolean {
@@ -164,6 +167,7 @@ class ShortWay {
   readonly #muxer: Muxer
   readonly #noise: Noise
   readonly #tcp: Tcp
+  readonly #small: SmallFrames
   /** All streams are as they are known to be. */
   #isOpen = true
 
@@ -171,6 +175,7 @@ class ShortWay {
     this.#muxer = muxer
     this.#noise = muxer.maConn
     this.#tcp = tcp
+    this.#small = new SmallFrames(muxer)
   }
 
   /** @returns whether it is open */
@@ -184,6 +189,7 @@ class ShortWay {
       this.#add(stream)
       return stream
     }
+    muxer.send = frame => this.#small.send(frame)
     const { onData } = tcp
     tcp.onData = bytes => {
       if (this.#isOpen && bytes instanceof Uint8Array && isReadable(tcp) && isReadable(this.#noise)) this.#receive(bytes)
@@ -219,6 +225,8 @@ class ShortWay {
 
   /** @returns whether the socket has room for more; undefined = nothing was done: this has to take the usual way */
   #sendFrame (stream: YamuxStream, data: Bytes): boolean | undefined {
+    // an earlier frame of this stream may be among them
+    this.#small.flush()
     const length = data.byteLength
     if (!this.#isOpen || length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
     const [noise, tcp] = [this.#noise, this.#tcp]
@@ -316,6 +324,60 @@ class ShortWay {
       at = end
     }
     return at
+  }
+}
+
+/** Of a frame that waits for others, and of all that wait. */
+const MAX_SMALL_BYTES = 8 * 1024
+
+/**
+ * Yamux sends each frame by itself: encrypted, written, and read. Opening a stream, choosing its protocol and closing it take ten frames of a few bytes, and
+ * two members that meet open five streams. Here small frames wait until this process has nothing left to do in this tick, and leave as one message.
+ */
+class SmallFrames {
+  readonly #muxer: Muxer
+  readonly #usualWay: Muxer['send']
+  #waiting: Uint8Array[] = []
+  #bytes = 0
+
+  constructor (muxer: Muxer) {
+    this.#muxer = muxer
+    this.#usualWay = muxer.send.bind(muxer)
+  }
+
+  /** @returns whether more may be sent, as the multiplexer would */
+  send (frame: Bytes): boolean {
+    // a multiplexer that closes says goodbye, and its connection ends before the tick does
+    if (this.#bytes + frame.byteLength > MAX_SMALL_BYTES || this.#muxer.status !== 'open' || !isWritable(this.#muxer.maConn)) {
+      this.flush()
+      return this.#usualWay(frame)
+    }
+    if (this.#bytes === 0) rightAfter(this.#flushAfterPromises)
+    // the stream may write over its bytes once this returns
+    const copy = Buffer.allocUnsafe(frame.byteLength)
+    join(frame, copy, 0)
+    this.#waiting.push(copy)
+    this.#bytes += copy.length
+    return true
+  }
+
+  flush (): void {
+    if (this.#bytes === 0) return
+    const frames = Buffer.concat(this.#waiting, this.#bytes)
+    this.#waiting = []
+    this.#bytes = 0
+    // a connection that has ended meanwhile has told its streams
+    if (this.#muxer.maConn.writeStatus === 'writable') this.#usualWay(frames)
+  }
+
+  readonly #flushAfterPromises = (): void => {
+    afterPromises(() => {
+      try {
+        this.flush()
+      } catch (err) {
+        this.#muxer.maConn.abort(err as Error)
+      }
+    })
   }
 }
 

@@ -18,6 +18,11 @@ const REST_PER_MEMBER = 400
 const FEW_MEMBERS = 8
 /** Tables are swapped by then anyway. */
 const MAX_REST = 30_000
+/**
+ * Newcomers may come to a busy seed with long gaps, and their announcements get lost while gossip links form. So among more than `many` members a node asks its sponsor again
+ * so many `times`, `every` so many milliseconds after the last new member: one table costs a twentieth of one announcement.
+ */
+const ASK_AGAIN = { many: 16, times: 3, every: 3_000 }
 
 export interface AcquaintanceInit {
   timers: Timers
@@ -26,6 +31,8 @@ export interface AcquaintanceInit {
   size: () => number
   /** Asks a random member whom it knows. */
   ask: () => void
+  /** Asks the member whose tables this node takes on trust, if there is one. */
+  askSponsor: () => void
   /** Tells everybody of this node. */
   tell: () => void
 }
@@ -34,6 +41,8 @@ export class Acquaintance {
   readonly #init: AcquaintanceInit
   #isAskingOn = false
   #isAnnouncing = false
+  /** How often the sponsor is still to be asked again; 0 = no timer runs for that. */
+  #asksLeft = 0
   /** The rest after an announcement; `isDue` = there is another one to make then. */
   #rest: { isDue: boolean } | undefined
 
@@ -43,7 +52,11 @@ export class Acquaintance {
 
   /** A member was heard of that was not known here. */
   spread (): void {
-    this.#askOn()
+    this.askOn()
+    if (this.#init.size() > ASK_AGAIN.many) {
+      if (this.#asksLeft === 0) this.#askAgain()
+      this.#asksLeft = ASK_AGAIN.times
+    }
     if (this.#rest === undefined) this.announce()
     else this.#rest.isDue = true
   }
@@ -57,6 +70,13 @@ export class Acquaintance {
       tell()
       ask()
       this.#takeRest()
+    })
+  }
+
+  #askAgain (): void {
+    this.#init.timers.after(ASK_AGAIN.every, () => {
+      this.#init.askSponsor()
+      if (--this.#asksLeft > 0) this.#askAgain()
     })
   }
 
@@ -74,10 +94,12 @@ export class Acquaintance {
   /** The timers were cleared. */
   stop (): void {
     this.#isAskingOn = this.#isAnnouncing = false
+    this.#asksLeft = 0
     this.#rest = undefined
   }
 
-  #askOn (): void {
+  /** Asks a member soon, once for all who want that meanwhile. */
+  askOn (): void {
     const { timers, random, ask } = this.#init
     if (this.#isAskingOn) return
     this.#isAskingOn = true

@@ -62,7 +62,14 @@ export class Membership {
     this.#verdicts = new Verdicts({ self: init.self.id, clock, table: this.#table, detector: this.#detector, notices, strangers, timing, publish, log, onChange: change => { this.#onChange(change) } })
     this.#redialler = new Redialler({ transport, timers, random, interval: timing.redialInterval, dead: () => this.#table.met().flatMap(({ state, id }) => state === 'dead' ? id : []) })
     this.#refutations = new Refutations({ timers, contradict: incarnation => { this.#contradict(incarnation) } })
-    this.#acquaintance = new Acquaintance({ timers, random, size: () => this.#table.presentCount, ask: () => { this.#exchangeWithOne() }, tell: () => { if (this.#mayBeUnknown()) publish(this.#self) } })
+    this.#acquaintance = new Acquaintance({
+      timers,
+      random,
+      size: () => this.#table.presentCount,
+      ask: () => { this.#exchangeWithOne() },
+      askSponsor: () => { this.#askSponsor() },
+      tell: () => { if (this.#mayBeUnknown()) publish(this.#self) }
+    })
     this.#connector = this.#newConnector()
   }
 
@@ -198,10 +205,13 @@ export class Membership {
     let isNew = false
     for (const record of records) {
       if (record.id === this.#self.id) this.#refute(from, record)
-      else isNew = (record.id === from ? this.#verdicts.takeOwnWord(record) : this.#verdicts.takeSecondHand(from, record)) || isNew
+      else if (record.id !== from) isNew = this.#verdicts.takeSecondHand(from, record) || isNew
+      // the first member may come to know more; with any other new peer that names nobody else, the two have told each other all
+      else if (this.#verdicts.takeOwnWord(record) && from === this.#verdicts.sponsor) isNew = true
     }
     this.#table.meet(from)
     if (isNew) this.#acquaintance.spread()
+    else if (from !== this.#verdicts.sponsor && this.#isBehindSponsor) this.#acquaintance.askOn()
   }
 
   // ---- what connections say ----
@@ -259,10 +269,20 @@ export class Membership {
     const id = ids[Math.floor(this.#init.random() * ids.length)]
     const { sponsor } = this.#verdicts
     // a newcomer learns most from its sponsor, but many newcomers may have the same one
-    const isForSponsor = sponsor !== undefined && ids.includes(sponsor) && this.#init.random() < 0.5
+    const isForSponsor = sponsor !== undefined && ids.includes(sponsor) && (this.#isBehindSponsor || this.#init.random() < 0.5)
     if (id !== undefined) this.connected(isForSponsor ? sponsor : id)
     // a connection may be lost without a word
     for (const { id } of this.#table.present()) if (id !== this.#self.id) this.#connector.reach(id)
+  }
+
+  #askSponsor (): void {
+    const { sponsor } = this.#verdicts
+    if (sponsor !== undefined && this.#init.transport.isConnected(sponsor)) this.connected(sponsor)
+  }
+
+  /** Others name members that this node does not know. One table of its sponsor spares it a look-up of each. */
+  get #isBehindSponsor (): boolean {
+    return this.#strangers.size > 0 && this.#verdicts.sponsor !== undefined
   }
 
   #onChange (change: MemberChange): void {

@@ -9,7 +9,7 @@ import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_T
 import { parseRecord } from '../membership/member-record.js'
 import { isPeerIdText } from './addresses.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../errors.js'
-import { firstOf } from '../flight/abort-signal.js'
+import { untilAborted } from '../flight/abort-signal.js'
 import { cutOffAt, messagesOf, sendBytes } from './streams.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { Dialler } from './dialler.js'
@@ -119,6 +119,8 @@ export interface TableExchangeInit {
 
 export class TableExchange {
   readonly #init: TableExchangeInit
+  /** By peer id, a swap that has sent nothing yet: it will tell all that another one would. */
+  readonly #beginning = new Map<string, Promise<MemberRecord>>()
 
   constructor (init: TableExchangeInit) {
     this.#init = init
@@ -139,19 +141,31 @@ export class TableExchange {
   /**
    * Swaps tables with a peer. `onRecords` has been called when it resolves.
    *
+   * @param signal - ends the wait, and not the swap: others may wait for it, too
    * @returns the peer's own record
    * @throws UnsupportedProtocolError when the peer is of another cluster or version
    * @throws ProtocolViolationError when it answers nonsense
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
+    signal?.throwIfAborted()
+    const id = peer.toString()
+    let swap = this.#beginning.get(id)
+    if (swap === undefined) this.#beginning.set(id, swap = this.#open(peer).finally(() => { this.#beginning.delete(id) }).then(stream => this.#swapOn(stream, peer)))
+    return untilAborted(signal, swap)
+  }
+
+  async #open (peer: PeerId): Promise<Stream> {
     await this.#init.beforeTelling(peer)
-    const stream = await this.#init.dialler.openStream(peer, this.#init.protocol, signal === undefined ? {} : { signal })
+    return this.#init.dialler.openStream(peer, this.#init.protocol)
+  }
+
+  async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
     const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
     // who does not answer this is frozen, or gone: the connection is of no use
     const onSilence = (): void => { this.#init.dialler.abortConnectionOf(stream, peer, silence.reason as Error) }
     silence.addEventListener('abort', onSilence, { once: true })
     try {
-      return await cutOffAt(stream, signal === undefined ? silence : firstOf(silence, signal), async () => {
+      return await cutOffAt(stream, silence, async () => {
         const answer = recordsOf(stream)
         await this.#sendRecords(stream)
         const records = await readRecords(answer, peer)

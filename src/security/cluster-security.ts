@@ -7,6 +7,7 @@ import { isUint8Array } from 'node:util/types'
 import { systemClock } from '../clock.js'
 import { DEFAULT_CLUSTER, MAX_SECRETS, MIN_SECRET_BYTES, FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../constants.js'
 import { show } from '../errors.js'
+import { signingOnce } from '../libp2p/handshake-keys.js'
 import { LeanEncrypter, noiseInit } from '../libp2p/noise.js'
 import { hostIn, isPeerId, parsePeerId } from '../peer/addresses.js'
 import { nameOption, optionsObject } from '../validation.js'
@@ -65,7 +66,7 @@ export async function secureCluster (init: ClusterSecurityInit, introductions?: 
   return {
     connectionEncrypters: encrypters.map((encrypter, i) => components => {
       gate.log ??= components.logger.forComponent('groupcache:security')
-      const made = new LeanEncrypter(encrypter(components), introductions)
+      const made = new LeanEncrypter(encrypter(signingOnce(components)), introductions)
       const key = keys[i]
       if (key !== undefined) folderKeys.set(made, { id: key.id, material: key.prologue })
       return made

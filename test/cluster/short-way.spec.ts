@@ -72,6 +72,11 @@ async function open (farTakesIt: boolean): Promise<Ends> {
   return { near, far, connection, usual: () => usual, sockets: { near: socketOf(connection), far: socketOf(b.libp2p.getConnections()[0]) } }
 }
 
+/** As streams send that are not for requests. */
+function withoutShortWay (stream: Stream, bytes: Uint8Array): void {
+  (Object.getPrototypeOf(stream) as Stream).send.call(stream, bytes)
+}
+
 function socketOf (connection: Connection | undefined): Socket {
   return (connection as unknown as { maConn: { socket: Socket } }).maConn.socket
 }
@@ -96,7 +101,7 @@ function wayOf (change: { stream?: object, tcp?: object, below?: object }): stri
   const transport = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
   const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
   const stream = { ...layer, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
-  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, onData: () => {}, _newStream: () => stream }
+  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, send: () => true, onData: () => {}, _newStream: () => stream }
   shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
   sendShortly(stream as unknown as Stream)
   ;(stream as unknown as Stream).send(part(0, 10))
@@ -152,6 +157,35 @@ describe('a message of a stream', () => {
     sockets.near.uncork()
     await until(() => read.bytes === 10_001, { what: 'all has come' })
     expect(far.status).to.equal('open')
+  })
+
+  it('leaves with the other small frames of its tick where it takes no short way, as it was when it was sent', async () => {
+    const { near, far, connection, usual } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    const before = usual()
+    const bytes = new Uint8Array(10)
+    for (let sent = 1; sent < 51; sent += 10) {
+      bytes.set(part(sent, 10))
+      withoutShortWay(near, bytes)
+      await Promise.resolve()
+    }
+    await until(() => read.bytes === 51)
+    expect([usual() - before, connection.status]).to.deep.equal([1, 'open'])
+  })
+
+  it('overtakes no small frame that waits, and neither does a long one, or the end of the connection', async () => {
+    const { near, far, connection } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    withoutShortWay(near, part(1, 10))
+    near.send(part(11, 10))
+    withoutShortWay(near, part(21, 10))
+    withoutShortWay(near, part(31, 20_000))
+    withoutShortWay(near, part(20_031, 10))
+    await connection.close()
+    await until(() => read.bytes === 20_041, { what: 'all has come' })
+    expect(read.bytes).to.equal(20_041)
   })
 
   it('stays as it came for whoever else listens to the socket', async () => {

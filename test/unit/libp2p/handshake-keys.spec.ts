@@ -1,13 +1,29 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultCrypto, pureJsCrypto } from '@libp2p/noise/crypto'
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { areKeysKept, handshakeKeys } from '../../../src/libp2p/handshake-keys.js'
+import { areKeysKept, handshakeKeys, signingOnce } from '../../../src/libp2p/handshake-keys.js'
 import { argumentsOf } from '../../support/program.js'
+import type { NoiseComponents } from '@libp2p/noise'
 
 describe('the keys of a handshake', () => {
   const keys = handshakeKeys(defaultCrypto)
+
+  it('are signed once, and other bytes get their own signature', async () => {
+    const key = await generateKeyPair('Ed25519')
+    const sign = key.sign.bind(key)
+    let count = 0
+    key.sign = data => {
+      count++
+      return sign(data)
+    }
+    const { privateKey } = signingOnce({ privateKey: key } as unknown as NoiseComponents)
+    const areValid: boolean[] = []
+    for (const byte of [1, 1, 1, 2]) areValid.push(await privateKey.publicKey.verify(Uint8Array.of(byte), await privateKey.sign(Uint8Array.of(byte))))
+    expect([areValid, count]).to.deep.equal([[true, true, true, true], 2])
+  })
 
   it('lead to the secret that Noise\'s own lead to, whoever made which of them', () => {
     const [here, there] = [keys.generateX25519KeyPair(), defaultCrypto.generateX25519KeyPair()]

@@ -9,7 +9,7 @@ describe('a member that keeps hearing of new members', () => {
     const clock = new FakeClock()
     const [begin, told] = [clock.now(), [] as number[]]
     const random = (): number => 0.5
-    const acquaintance = new Acquaintance({ timers: new Timers(clock, random), random, size: () => size, ask: () => {}, tell: () => { told.push((clock.now() - begin) / 1_000) } })
+    const acquaintance = new Acquaintance({ timers: new Timers(clock, random), random, size: () => size, ask: () => {}, askSponsor: () => {}, tell: () => { told.push((clock.now() - begin) / 1_000) } })
     for (let ms = 0; ms < 10_000; ms += 100) {
       acquaintance.spread()
       if (ms === hasNewsAt) acquaintance.announce()
@@ -26,5 +26,20 @@ describe('a member that keeps hearing of new members', () => {
 
   it('tells news of its own after a second, also among many', async () => {
     expect(await toldAt(58, 3_000)).to.deep.equal([1, 4, 25])
+  })
+
+  it('asks its sponsor three more times after the last one, but only among many', async () => {
+    const askedAt = async (size: number): Promise<number[]> => {
+      const clock = new FakeClock()
+      const [begin, asked] = [clock.now(), [] as number[]]
+      const random = (): number => 0.5
+      const acquaintance = new Acquaintance({ timers: new Timers(clock, random), random, size: () => size, ask: () => {}, askSponsor: () => { asked.push((clock.now() - begin) / 1_000) }, tell: () => {} })
+      acquaintance.spread()
+      await clock.advance(4_000)
+      acquaintance.spread()
+      await clock.advance(60_000)
+      return asked
+    }
+    expect([await askedAt(16), await askedAt(17)]).to.deep.equal([[], [3, 6, 9, 12]])
   })
 })

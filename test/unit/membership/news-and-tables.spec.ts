@@ -151,11 +151,11 @@ describe('a table', () => {
     expect(['m', 'x', 'y', 'z', 'w'].map(id => membership.get(id)?.state)).to.deep.equal(['alive', 'alive', 'suspect', 'dead', 'left'])
   })
 
-  it('names nobody that is a member before it has spoken, unless it is that of the first member there was: it is connected to, and asked', async () => {
+  it('names nobody that is a member before it has spoken, unless it is that of the first member there was: it is connected to and asked, and so is the first member', async () => {
     const { membership, clock, changes, dialled, exchanged, published } = await startWith(['first', 'x'])
     membership.learn('x', [alive('x'), alive('y'), suspect('z')])
     await clock.advance(2_000)
-    expect([changes, dialled.sort(), exchanged.sort(), published]).to.deep.equal([[], ['y', 'z'], ['y', 'z'], []])
+    expect([changes, dialled.sort(), exchanged.sort(), published]).to.deep.equal([[], ['y', 'z'], ['first', 'y', 'z'], []])
     membership.learn('y', [alive('y')])
     membership.hear('z', alive('z'))
     expect(changes).to.deep.equal(['join y', 'join z'])
@@ -197,16 +197,26 @@ describe('a table', () => {
     expect(exchanged).to.deep.equal(['x'])
     await clock.advance(5_000)
     exchanged.length = 0
-    membership.learn('y', [alive('y')])
+    membership.learn('x', [alive('x'), alive('y')])
     await clock.advance(400)
     expect(exchanged).to.have.length(1)
   })
 
+  it('of a new member that names nobody else is followed by no other one: a deploy would make three swaps of each', async () => {
+    const { membership, exchanged, clock, connected } = await startWith(['x'])
+    connected.add('y')
+    membership.learn('y', [alive('y'), alive('x')])
+    await clock.advance(5_000)
+    expect(exchanged).to.deep.equal([])
+  })
+
   it('of new members is followed by news of this one, unless all have swapped tables with it', async () => {
-    const { membership, clock, published } = await startWith(['x'])
+    const { membership, clock, published, outcome } = await startWith(['x'])
     for (const id of ['y', 'z']) membership.learn(id, [alive(id)])
     await clock.advance(3_000)
     expect(published).to.deep.equal([])
+    // or the two may have met before the news are due
+    outcome.next = 'never'
     membership.learn('x', [alive('x'), alive('new')])
     await clock.advance(3_000)
     expect(published).to.deep.equal([membership.self])

@@ -326,4 +326,34 @@ describe('many dials at once', () => {
     await clock.sleep(200)
     expect(begun).to.have.length(12)
   })
+
+  describe('after a slow handshake in a process that lacks time', () => {
+    /** The first of so many dials to members ends after 600 ms. */
+    async function slow (count: number, outcome: 'resolve' | 'reject' = 'resolve'): Promise<{ turns: DialTurns, clock: FakeClock, dials: Array<PromiseWithResolvers<void>> }> {
+      const clock = new FakeClock()
+      const turns = new DialTurns(clock)
+      const dials: Array<PromiseWithResolvers<void>> = []
+      const dial = (): Promise<void> => (dials[dials.length] = Promise.withResolvers<void>()).promise
+      for (let i = 0; i < count; i++) void turns.run(dial).catch((err: unknown) => { expect(err).to.equal(undefined) })
+      await settled()
+      for (let round = 0; round < 3; round++) await clock.sleep(200)
+      dials[0]?.[outcome]()
+      await settled()
+      return { turns, clock, dials }
+    }
+
+    it('wait for as long again where many are to be made, so that newcomers get in meanwhile', async () => {
+      const { turns, clock, dials } = await slow(30)
+      for (const dial of dials) dial.resolve()
+      await clock.advance(599)
+      expect([dials.length, turns.isCrowded]).to.deep.equal([4, true])
+      expect(await turns.run(async () => 'a newcomer', true)).to.equal('a newcomer')
+      await clock.advance(1)
+      expect(dials).to.have.length(8)
+    })
+
+    it('go on at once where there are few, or where that one has failed', async () => {
+      expect([(await slow(10)).dials.length, (await slow(30, 'reject')).dials.length]).to.deep.equal([5, 5])
+    })
+  })
 })

@@ -1,0 +1,35 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { expect } from 'chai'
+import { TableExchange } from '../../../src/peer/member-news.js'
+import { settled } from '../../support/fake-clock.js'
+import { rejection } from '../../support/thrown.js'
+import type { TableExchangeInit } from '../../../src/peer/member-news.js'
+import type { Stream } from '@libp2p/interface'
+
+describe('swaps of tables with one peer', () => {
+  it('are one until its stream is open, also when one caller leaves: what a node says later needs a swap of its own', async () => {
+    const peer = peerIdFromPrivateKey(await generateKeyPair('Ed25519'))
+    const streams: Array<PromiseWithResolvers<Stream>> = []
+    const openStream = (): Promise<Stream> => (streams[streams.length] = Promise.withResolvers<Stream>()).promise
+    let told = 0
+    const records = (): never[] => {
+      told++
+      return []
+    }
+    const exchange = new TableExchange({ dialler: { openStream }, beforeTelling: async () => {}, records } as unknown as TableExchangeInit)
+    const leaving = new AbortController()
+    const left = rejection(exchange.swap(peer, leaving.signal))
+    void exchange.swap(peer)
+    await settled()
+    leaving.abort()
+    expect([(await left).name, streams.length, told]).to.deep.equal(['AbortError', 1, 0])
+    streams[0]?.resolve(Object.assign(new EventTarget(), { close: async () => {} }) as unknown as Stream)
+    await settled()
+    const later = rejection(exchange.swap(peer))
+    await settled()
+    expect([streams.length, told]).to.deep.equal([2, 1])
+    streams[1]?.reject(new Error('lost'))
+    expect((await later).message).to.equal('lost')
+  })
+})
