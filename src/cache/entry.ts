@@ -235,7 +235,7 @@ function topOf (value: object): Top {
 /** A value for one reader: its top is the reader's own, and other parts are frozen as they are for all. To make it one that can be shared costs more than to decode it, so a row is handed out as it comes. Throws what the codec throws. */
 export function decodedForOne<V> (codec: Codec<V>, bytes: Uint8Array, isAnySize = true): V {
   const value = codec.decode(bytes)
-  if (isRow(value)) return value
+  if (typeof value !== 'object' || ArrayBuffer.isView(value) || isRow(value)) return value
   const { value: shared } = shareable(value)
   if (typeof shared !== 'object' || shared === null) return shared
   const top = topOf(shared)
@@ -349,7 +349,7 @@ export class Demand {
 
   /** Counts a request. @returns whether the value is popular now, this request counted */
   asked (now: number): boolean {
-    this.count = this.count * 2 ** ((this.when - now) / DEMAND_HALF_LIFE) + 1
+    this.count = this.count * Math.exp((this.when - now) / DEMAND_HALF_LIFE * Math.LN2) + 1
     this.when = now
     return this.count >= POPULAR_FROM
   }

@@ -80,8 +80,11 @@ export function bytes (): Codec<Uint8Array> {
       // not slice(): that of a Buffer shares its memory
       return new Uint8Array(value)
     },
-    // a view would keep all of its buffer alive; what is the whole of one is a cached value, or, but for a head, came in alone
-    decode: encoded => encoded.byteLength >= encoded.buffer.byteLength * WHOLE_FROM || (encoded.byteLength <= MAX_SHARING_BYTES && encoded.buffer instanceof SharedBytes) ? encoded : pool.copy(encoded)
+    decode (encoded) {
+      const { buffer, length } = encoded
+      // a view would keep all of its buffer alive; what is the whole of one is a cached value, or, but for a head, came in alone
+      return (length <= MAX_SHARING_BYTES && buffer instanceof SharedBytes) || length >= buffer.byteLength * WHOLE_FROM ? encoded : pool.copy(encoded)
+    }
   })
 }
 

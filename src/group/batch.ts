@@ -56,9 +56,9 @@ export class Batch<V> implements Listener<Entry<V>> {
     if (this.#left === 0) this.#resolve()
     // a Set takes half the time of the Map that says where. A value that its reader may change is another one for each place
     const isEachOnce = this.#group.settings.clone !== false || new Set(this.#keys).size === this.#keys.length
-    const firsts = isEachOnce ? Array.from(this.#keys, (_, i) => i) : this.#findRepeated()
-    this.#left = firsts.length
-    this.#waiting = firsts.reverse()
+    if (isEachOnce) for (let i = this.#keys.length - 1; i >= 0; i--) this.#waiting.push(i)
+    else this.#waiting = this.#findRepeated().reverse()
+    this.#left = this.#waiting.length
     this.#beginSome()
   }
 

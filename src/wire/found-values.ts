@@ -82,7 +82,7 @@ export class FoundWriter {
 
   /** @param format - see {@link Value.format} */
   finish (format: string): FoundValues {
-    return new FoundValues(format, this.#count, [new Uint8Array(memory.subarray(0, this.#end))])
+    return new FoundValues(format, this.#count, [Buffer.from(memory.subarray(0, this.#end))])
   }
 }
 
@@ -111,6 +111,9 @@ export class FoundValues {
   /** Where the next key begins, and in which block. */
   #at = 0
   #block = 0
+  /** Where that block lies: to ask a view for its buffer takes as long as to read a value. */
+  #buffer: ArrayBufferLike | undefined
+  #blockAt = 0
 
   constructor (format: string, count: number, blocks: readonly Uint8Array[]) {
     this.format = format
@@ -145,6 +148,10 @@ export class FoundValues {
     }
     const bytes = this.blocks[this.#block] as Uint8Array
     const at = this.#at
+    if (at === 0) {
+      this.#buffer = bytes.buffer
+      this.#blockAt = bytes.byteOffset
+    }
     const kind = bytes[at] as number
     if (kind === 0) {
       this.isNowhere = bytes[at + 1] === 1
@@ -168,8 +175,7 @@ export class FoundValues {
 
   /** The encoded value: a view of a block. */
   get value (): Uint8Array {
-    const { buffer, byteOffset } = this.blocks[this.#block] as Uint8Array
-    return new Uint8Array(buffer, byteOffset + this.#valueAt, this.#length)
+    return new Uint8Array(this.#buffer as ArrayBufferLike, this.#blockAt + this.#valueAt, this.#length)
   }
 }
 
