@@ -12,7 +12,7 @@ import { untilNextRound } from '../clock.js'
 import { MAX_ASKED } from '../constants.js'
 import { GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
-import { CLAIM, SETTLE } from '../wire/messages.js'
+import { NUMBERED_CLAIM, SETTLE } from '../wire/messages.js'
 import { oldAt } from './other-loaders.js'
 import { NotMadeError, joinable } from './own-loads.js'
 import type { GroupMemory } from '../cache/group-memory.js'
@@ -47,8 +47,8 @@ export interface ClaimsInit<V> {
   log: Logger
 }
 
-/** A claim that this member has given, as the owner. */
-interface Given<V> { readonly holder: string, readonly flight: Flight<Entry<V>>, readonly timer: Timer }
+/** A claim that this member has given, as the owner. @param number - see {@link NUMBERED_CLAIM} */
+interface Given<V> { readonly holder: string, readonly number: number | undefined, readonly flight: Flight<Entry<V>>, readonly timer: Timer }
 
 /** A claim that this member has. Without an id, its owner cannot be asked, or is of protocol 1.0: then the value is for whoever makes it. */
 export interface Held { readonly owner: string, readonly id: ClaimId | undefined }
@@ -60,6 +60,9 @@ export const UNCLAIMED: Held = { owner: '', id: undefined }
 const OLD_IN_CLAIM = { minor: 2 } as const
 
 type Make<V> = (context: LoadContext<V>) => V | Promise<V>
+
+/** Claims that this process has asked other members for. */
+let claimsAsked = 0
 
 export class Claims<V> {
   readonly #init: ClaimsInit<V>
@@ -84,8 +87,8 @@ export class Claims<V> {
 
   // ---- as the owner ----
 
-  /** @param stream - on which the holder asked @returns 0 when the holder has to look again */
-  async grant (key: string, holder: string, stream?: { readonly isClosed: boolean }): Promise<ClaimId> {
+  /** @param stream - on which the holder asked @param number - see {@link NUMBERED_CLAIM} @returns 0 when the holder has to look again */
+  async grant (key: string, holder: string, stream?: { readonly isClosed: boolean }, number?: number): Promise<ClaimId> {
     const { cache, loads: { flights }, peers, clock } = this.#init
     const wasOwner = peers.isOwner(key)
     for (;;) {
@@ -93,6 +96,9 @@ export class Claims<V> {
       if (cache.owned(key, clock.now()) !== undefined) return 0
       const flight = joinable(flights, key, peers, clock)
       if (flight === undefined) break
+      const latest = this.#latest.get(key) ?? 0
+      const given = this.#given.get(latest)
+      if (number !== undefined && given?.number === number && given.holder === holder && given.flight === flight) return latest
       // a load that fails, or a claim that comes to nothing: then it is the next one's turn
       await flight.wait().catch(() => {})
     }
@@ -109,7 +115,7 @@ export class Claims<V> {
     const id = 2 * half + Number(cache.outdated(key, clock.now()) !== undefined)
     const { loadTimeout } = this.#init.settings
     const timer = clock.setTimeout(() => { this.#end(id, new TimeoutError(`no value was made within ${loadTimeout} ms`)) }, loadTimeout)
-    this.#given.set(id, { holder, flight, timer })
+    this.#given.set(id, { holder, number, flight, timer })
     this.#latest.set(key, id)
     return id
   }
@@ -173,7 +179,7 @@ export class Claims<V> {
     try {
       for (let asked = 1; ; asked++) {
         try {
-          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(CLAIM, { group: name, key })
+          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number: ++claimsAsked })
           return id === 0 ? undefined : { owner, id }
         } catch (err) {
           if (!peers.isOpen) throw new NotStartedError(`group ${name}: the node was stopped`)

@@ -261,8 +261,8 @@ function isExpiry (removal: Removal): boolean {
 /** Whoever makes a value that the owner of its key does not load. 0 = look again: there is a value by now, or another member owns the key. Odd = the owner has an old value, which whoever renews it may ask for. */
 export type ClaimId = number
 
-/** Asks the owner of a key for the right to make its value. Answered when nobody else has it. */
-export const CLAIM: Message<{ readonly group: string, readonly key: string }, ClaimId> = {
+/** Asks the owner of a key for the right to make its value. Answered when nobody else has it. Only {@link NUMBERED_CLAIM} carries the number. */
+export const CLAIM: Message<{ readonly group: string, readonly key: string, readonly number?: number }, ClaimId> = {
   name: 'claim',
   type: 15,
   minor: 1,
@@ -272,6 +272,19 @@ export const CLAIM: Message<{ readonly group: string, readonly key: string }, Cl
   lane: 'requests',
   rate: 'questions',
   subject: question => question
+}
+
+/**
+ * A {@link CLAIM} that may be sent again. 1. The owner gives the claim; 2. its answer is lost with the stream; 3. the claimant asks again, under the same number, and gets
+ * that claim. A member of protocol 1.1 has it wait for its own claim, until `loadTimeout`.
+ */
+export const NUMBERED_CLAIM: typeof CLAIM = {
+  ...CLAIM,
+  type: 31,
+  minor: 2,
+  instead: CLAIM,
+  write: (fields, question) => CLAIM.write(fields.f64(question.number ?? 0), question),
+  read: fields => ({ number: readTicket(fields), ...CLAIM.read(fields) })
 }
 
 /** What came of a claim: a value, or nothing. Answered with whether it is kept. */

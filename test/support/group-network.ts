@@ -13,7 +13,7 @@ import { groupSettings } from '../../src/group/settings.js'
 import { Answers } from '../../src/peer/responder.js'
 import { isMoved, toKeep } from '../../src/wire/ask.js'
 import { FoundValues } from '../../src/wire/found-values.js'
-import { CATCH_UP, CLAIM, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
+import { CATCH_UP, CLAIM, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
 import { RemoteFailure, toFailure } from '../../src/wire/remote-failure.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
@@ -390,6 +390,7 @@ export class GroupNode implements Peers {
       .on(FORGET_EXPIRED, (peer, { ticket, removal }) => coherence.serveForget(peer, ticket, removal))
       .on(CATCH_UP, (_peer, elapsed) => coherence.serveCatchUp(elapsed))
       .on(CLAIM, (peer, { key }, stream) => this.cacheGroup?.grant(key, peer, stream) ?? 0)
+      .on(NUMBERED_CLAIM, (peer, { key, number }, stream) => this.cacheGroup?.grant(key, peer, stream, number) ?? 0)
       .on(SETTLE, (peer, { id, made }) => this.cacheGroup?.settle(id, peer, made) === true)
       .on(HOW_OLD, (_peer, { key }) => this.cacheGroup?.howOld(key))
       .on(WAITS, (_peer, { key }) => this.cacheGroup?.waitsOf(key) ?? [])

@@ -97,6 +97,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   SET_IN_FORMAT: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
   CLAIM: { question: aKey, answer: aTicket },
+  NUMBERED_CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
   SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).replacement }), answer: random => random.chance(0.5) },
   GET_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
   TAKE_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },

@@ -124,8 +124,8 @@ function repeatsClaims (): () => void {
   const given = new WeakMap<object, { count: number, ids: number[] }>()
   const of = (claims: object): { count: number, ids: number[] } => given.get(claims) ?? given.set(claims, { count: 0, ids: [] }).get(claims) as { count: number, ids: number[] }
   return all(
-    patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, key, holder, stream) {
-      const id = await original.call(this, key, holder, stream)
+    patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, key, holder, stream, number) {
+      const id = await original.call(this, key, holder, stream, number)
       if (id === 0) return 0
       const known = of(this)
       const place = known.count++ % 3
