@@ -206,7 +206,7 @@ export class Membership {
     for (const record of records) {
       if (record.id === this.#self.id) this.#refute(from, record)
       else if (record.id !== from) isNew = this.#verdicts.takeSecondHand(from, record) || isNew
-      // the first member may come to know more; with any other new peer that names nobody else, the two have told each other all
+      // the first member may come to know more; any other new peer has just told all that it knows, and strangers that it names are looked up
       else if (this.#verdicts.takeOwnWord(record) && from === this.#verdicts.sponsor) isNew = true
     }
     this.#table.meet(from)
@@ -276,13 +276,18 @@ export class Membership {
   }
 
   #askSponsor (): void {
+    const sponsor = this.#connectedSponsor
+    if (sponsor !== undefined) this.connected(sponsor)
+  }
+
+  get #connectedSponsor (): string | undefined {
     const { sponsor } = this.#verdicts
-    if (sponsor !== undefined && this.#init.transport.isConnected(sponsor)) this.connected(sponsor)
+    return sponsor !== undefined && this.#init.transport.isConnected(sponsor) ? sponsor : undefined
   }
 
   /** Others name members that this node does not know. One table of its sponsor spares it a look-up of each. */
   get #isBehindSponsor (): boolean {
-    return this.#strangers.size > 0 && this.#verdicts.sponsor !== undefined
+    return this.#strangers.size > 0 && this.#connectedSponsor !== undefined
   }
 
   #onChange (change: MemberChange): void {

@@ -32,7 +32,9 @@ export class DialTurns {
 
   /** Dials wait because this process lacks time: that an answer takes long says nothing of the peer. */
   get isCrowded (): boolean {
-    return this.#isLate && this.#places.waiting + this.#queue.waiting > 0
+    // nothing measures the rounds during a rest
+    const isShortOfTime = this.#isLate || this.#clock.now() < this.#restUntil + LATE.for
+    return isShortOfTime && this.#places.waiting + this.#queue.waiting > 0
   }
 
   get #isLate (): boolean {
@@ -47,7 +49,7 @@ export class DialTurns {
         const begin = clock.now()
         const dialling = new Promise<T>(resolve => { resolve(dial()) })
         resolve(dialling)
-        await this.#keepPlace(dialling.then(() => { this.#restAfter(clock.now() - begin) }).then(() => true, () => true))
+        await this.#keepPlace(dialling.then(() => { if (!isUrgent) this.#restAfter(clock.now() - begin) }).then(() => true, () => true))
       }, isUrgent)
       const afterRest = async (): Promise<void> => {
         while (clock.now() < this.#restUntil) await pause(clock, this.#restUntil - clock.now())
@@ -61,8 +63,6 @@ export class DialTurns {
   #restAfter (took: number): void {
     if (took < SLOW.from || !this.#isLate || this.#queue.waiting < SLOW.waiting) return
     this.#restUntil = Math.max(this.#restUntil, this.#clock.now() + Math.min(took, SLOW.most))
-    // nothing measures the rounds meanwhile
-    this.#lateUntil = this.#restUntil + LATE.for
   }
 
   async #keepPlace (over: Promise<boolean>): Promise<void> {
@@ -70,7 +70,7 @@ export class DialTurns {
     for (let i = 0; i < MAX_PAUSES; i++) {
       const begin = clock.now()
       const isOver = await Promise.race([over, pause(clock, PAUSE)]) === true
-      if (clock.now() - begin > LATE.after) this.#lateUntil = Math.max(this.#lateUntil, clock.now() + LATE.for)
+      if (clock.now() - begin > LATE.after) this.#lateUntil = clock.now() + LATE.for
       if (isOver || !this.#isLate) return
     }
   }

@@ -119,7 +119,7 @@ export interface TableExchangeInit {
 
 export class TableExchange {
   readonly #init: TableExchangeInit
-  /** By peer id, a swap that has sent nothing yet: it will tell all that another one would. */
+  /** By peer id, a swap on a connection that has sent nothing yet: it will tell all that another one would. */
   readonly #beginning = new Map<string, Promise<MemberRecord>>()
 
   constructor (init: TableExchangeInit) {
@@ -148,15 +148,20 @@ export class TableExchange {
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
     signal?.throwIfAborted()
-    const id = peer.toString()
-    let swap = this.#beginning.get(id)
-    if (swap === undefined) this.#beginning.set(id, swap = this.#open(peer).finally(() => { this.#beginning.delete(id) }).then(stream => this.#swapOn(stream, peer)))
-    return untilAborted(signal, swap)
+    // no part of what is shared: it may wait for a swap with the same peer
+    await this.#init.beforeTelling(peer)
+    return untilAborted(signal, this.#beginning.get(peer.toString()) ?? this.#begin(peer))
   }
 
-  async #open (peer: PeerId): Promise<Stream> {
-    await this.#init.beforeTelling(peer)
-    return this.#init.dialler.openStream(peer, this.#init.protocol)
+  #begin (peer: PeerId): Promise<MemberRecord> {
+    const { dialler, protocol } = this.#init
+    const opening = dialler.openStream(peer, protocol)
+    // a dial may go to where the peer is no more, while another caller connects to where it is
+    if (!dialler.isConnected(peer)) return opening.then(stream => this.#swapOn(stream, peer))
+    const id = peer.toString()
+    const swap = opening.finally(() => { this.#beginning.delete(id) }).then(stream => this.#swapOn(stream, peer))
+    this.#beginning.set(id, swap)
+    return swap
   }
 
   async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {

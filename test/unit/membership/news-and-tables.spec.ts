@@ -202,6 +202,15 @@ describe('a table', () => {
     expect(exchanged).to.have.length(1)
   })
 
+  it('that names strangers is followed by none of another member where the first one is gone', async () => {
+    const { membership, exchanged, clock, connected, outcome } = await startWith(['first', 'x'])
+    outcome.next = 'never'
+    connected.delete('first')
+    membership.learn('x', [alive('x'), alive('stranger')])
+    await clock.advance(1_000)
+    expect(exchanged).to.deep.equal([])
+  })
+
   it('of a new member that names nobody else is followed by no other one: a deploy would make three swaps of each', async () => {
     const { membership, exchanged, clock, connected } = await startWith(['x'])
     connected.add('y')

@@ -7,6 +7,7 @@ import { TypedEventEmitter } from 'main-event'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CONNECT_TIMEOUT } from '../../../src/constants.js'
 import { ConnectionLostError } from '../../../src/errors.js'
+import { pause } from '../../../src/clock.js'
 import { DialTurns } from '../../../src/peer/dial-turns.js'
 import { Dialler } from '../../../src/peer/dialler.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
@@ -345,9 +346,11 @@ describe('many dials at once', () => {
     it('wait for as long again where many are to be made, so that newcomers get in meanwhile', async () => {
       const { turns, clock, dials } = await slow(30)
       for (const dial of dials) dial.resolve()
+      // it is slow as well, and makes the rest no longer
+      const newcomer = turns.run(() => pause(clock, 500), true)
       await clock.advance(599)
+      await newcomer
       expect([dials.length, turns.isCrowded]).to.deep.equal([4, true])
-      expect(await turns.run(async () => 'a newcomer', true)).to.equal('a newcomer')
       await clock.advance(1)
       expect(dials).to.have.length(8)
     })

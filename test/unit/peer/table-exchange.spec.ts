@@ -17,7 +17,7 @@ describe('swaps of tables with one peer', () => {
       told++
       return []
     }
-    const exchange = new TableExchange({ dialler: { openStream }, beforeTelling: async () => {}, records, network: { peer: () => ({ noteViolation: () => {} }) } } as unknown as TableExchangeInit)
+    const exchange = new TableExchange({ dialler: { openStream, isConnected: () => true }, beforeTelling: async () => {}, records, network: { peer: () => ({ noteViolation: () => {} }) } } as unknown as TableExchangeInit)
     const leaving = new AbortController()
     const left = rejection(exchange.swap(peer, leaving.signal))
     const stayed = rejection(exchange.swap(peer))
@@ -33,5 +33,31 @@ describe('swaps of tables with one peer', () => {
     streams[1]?.reject(new Error('lost'))
     stream.dispatchEvent(new Event('close'))
     expect([(await later).message, (await stayed).message]).to.deep.equal(['lost', 'the peer closed the stream'])
+  })
+
+  const failing = (isConnected: boolean): { dialler: object, opened: number[] } => {
+    const opened: number[] = []
+    return { opened, dialler: { isConnected: () => isConnected, openStream: () => Promise.reject(new Error(`stream ${opened.push(0)}`)) } }
+  }
+
+  it('do not wait for each other where a newcomer tells of its place before the first one goes on', async () => {
+    const peer = peerIdFromPrivateKey(await generateKeyPair('Ed25519'))
+    let isAlone = true
+    const beforeTelling = async (): Promise<void> => {
+      if (!isAlone) return
+      isAlone = false
+      await settled()
+      await rejection(exchange.swap(peer))
+    }
+    const exchange: TableExchange = new TableExchange({ dialler: failing(true).dialler, beforeTelling } as unknown as TableExchangeInit)
+    expect((await rejection(exchange.swap(peer))).message).to.equal('stream 2')
+  })
+
+  it('share no dial: it may go to where the peer is no more', async () => {
+    const peer = peerIdFromPrivateKey(await generateKeyPair('Ed25519'))
+    const { dialler, opened } = failing(false)
+    const exchange = new TableExchange({ dialler, beforeTelling: async () => {} } as unknown as TableExchangeInit)
+    await Promise.all([rejection(exchange.swap(peer)), rejection(exchange.swap(peer))])
+    expect(opened).to.have.length(2)
   })
 })
