@@ -165,7 +165,8 @@ export class Requester {
 
   /** Asks for anything else. @throws UnsupportedProtocolError when the peer does not understand that */
   call<Q, A> (message: Message<Q, A>, question: Q): Promise<Answer<A>> {
-    const known = message.minor > this.minor ? message.instead as typeof message | undefined : message
+    let known: typeof message | undefined = message
+    while (known !== undefined && known.minor > this.minor) known = known.instead as typeof message | undefined
     if (known === undefined) return Promise.reject(new UnsupportedProtocolError(`the peer speaks protocol 1.${this.minor}, which has no request called ${message.name}`))
     if (this.#isInVain(known)) return Promise.reject(silent(this.#contact.lease.peer))
     const call = new Call(known, question)
