@@ -329,6 +329,9 @@ class ShortWay {
 
 /** Of a frame that waits for others, and of all that wait. */
 const MAX_SMALL_BYTES = 8 * 1024
+/** The byte of a header that has its flags, and FIN and RST in it. */
+const FLAGS_AT = 3
+const ENDING = 4 | 8
 
 /**
  * Yamux sends each frame by itself: encrypted, written, and read. Opening a stream, choosing its protocol and closing it take ten frames of a few bytes, and
@@ -358,16 +361,18 @@ class SmallFrames {
     join(frame, copy, 0)
     this.#waiting.push(copy)
     this.#bytes += copy.length
-    return true
+    // whoever has closed a stream may end the process next
+    return ((copy[FLAGS_AT] as number) & ENDING) === 0 || this.flush()
   }
 
-  flush (): void {
-    if (this.#bytes === 0) return
+  /** @returns as {@link send} */
+  flush (): boolean {
+    if (this.#bytes === 0) return true
     const frames = Buffer.concat(this.#waiting, this.#bytes)
     this.#waiting = []
     this.#bytes = 0
     // a connection that has ended meanwhile has told its streams
-    if (this.#muxer.maConn.writeStatus === 'writable') this.#usualWay(frames)
+    return this.#muxer.maConn.writeStatus === 'writable' && this.#usualWay(frames)
   }
 
   readonly #flushAfterPromises = (): void => {

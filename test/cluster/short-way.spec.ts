@@ -174,6 +174,16 @@ describe('a message of a stream', () => {
     expect([usual() - before, connection.status]).to.deep.equal([1, 'open'])
   })
 
+  it('has left when its stream is closed', async () => {
+    const { near, far, usual } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    const before = usual()
+    withoutShortWay(near, part(1, 10))
+    await near.close()
+    expect(usual() - before).to.equal(1)
+  })
+
   it('overtakes no small frame that waits, and neither does a long one, or the end of the connection', async () => {
     const { near, far, connection } = await open(true)
     const read = readAll(far)
