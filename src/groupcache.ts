@@ -156,7 +156,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#kept?.onMember(member.peerId.toString(), kind)
         const before = this.#figures.events.note(kind, { ...member, id: member.peerId.toString() })
         // one that stops itself sees others off that stop with it
-        if (!this.#isLeaving) log.member(kind, member, before, this.members.length)
+        if (!this.#isLeaving) log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()
       },

@@ -201,7 +201,10 @@ export class RingCore {
       this.coherence.onJoin(member.peerId.toString())
       // what becomes its own may be answered from here only while there is contact with it
       void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
-    } else this.#lose(member.peerId, kind === 'leave' || hasEnded)
+    } else {
+      this.#lose(member.peerId, kind === 'leave' || hasEnded)
+      if (member.weight === 0) for (const group of this.#init.groups.values()) group.onKeylessGone()
+    }
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }

@@ -81,15 +81,21 @@ export class Company {
   }
 
   /** A member has come. Whoever shares the folder has left a mark before it joins. @param lives - of all that have marks now */
-  async meet (id: string, lives: Promise<readonly Life[]>): Promise<void> {
+  async meet (id: string, lives: Promise<readonly Life[]>): Promise<'shares' | 'first stranger' | 'stranger'> {
     let life: Life | undefined
+    let isFirst: boolean
     try {
       life = (await lives).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
     } finally {
+      isFirst = this.#stranger === undefined
       if (life === undefined) this.#stranger = id
     }
-    if (life === undefined) await this.#init.storage.append(STRANGERS, new Uint8Array())
-    else putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    if (life !== undefined) {
+      putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+      return 'shares'
+    }
+    await this.#init.storage.append(STRANGERS, new Uint8Array())
+    return isFirst ? 'first stranger' : 'stranger'
   }
 
   /** This process has lived for so long that it would have met a member with another folder. */

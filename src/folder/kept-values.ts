@@ -143,7 +143,11 @@ export class KeptValues {
   onMember (id: string, kind: 'join' | 'leave' | 'fail'): void {
     if (kind === 'fail') void this.#company.lose(id)
     else this.#company.heardFrom(id)
-    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#company.meet(id, this.#lives()))
+    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
+  }
+
+  async #meet (id: string): Promise<void> {
+    if (await this.#company.meet(id, this.#lives()) === 'first stranger') this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
   }
 
   /** Takes up what there is of a group. Hot values come first. Never rejects. */

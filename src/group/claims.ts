@@ -138,7 +138,7 @@ export class Claims<V> {
   }
 
   /** Those who have left make nothing any more. */
-  onRingChange (): void {
+  endOfAbsent (): void {
     const { peers } = this.#init
     for (const [id, { holder }] of this.#given) if (holder !== peers.self && !peers.members.includes(holder)) this.#end(id)
   }

@@ -287,7 +287,7 @@ export class OwnLoads<V> {
         flight.abort(NOT_LOADED)
         throw NOT_LOADED
       }
-      const content = moved ?? (loader.isThere ? await this.unlessFailed(key, flight, () => loader.load(key, flight), why) : await this.#others.load(key, flight, why.asker))
+      const content = moved ?? (loader.isThere ? await this.unlessFailed(key, flight, () => loader.load(key, flight), why) : await this.#loadElsewhere(key, flight, why.asker))
       if (content === undefined) return NOTHING
       if (peers.isOwner(key)) return this.#storeOwned(key, content, flight.mayKeep(content.tags))
       const under = await footing
@@ -298,6 +298,13 @@ export class OwnLoads<V> {
       if (old !== undefined) return old.apart()
       throw err
     }
+  }
+
+  #loadElsewhere (key: string, flight: Flight<Entry<V>>, asker: string | undefined): Promise<Loaded | undefined> {
+    const { loader, clock } = this.#init
+    // only this member knows that it had dropped the value for room
+    if (this.#others.areThere) loader.times.dropped.loaded(key, clock.now())
+    return this.#others.load(key, flight, asker)
   }
 
   #storeOwned (key: string, content: Loaded, mayKeep: boolean): Entry<V> {

@@ -6,6 +6,7 @@ import { hostAndPort } from '../peer/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
 import { show, warningOf } from '../errors.js'
 import type { Replaced } from './member-events.js'
+import type { Served } from './recent.js'
 import type { Clock } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { GroupcacheLog } from '../interface/groupcache.js'
@@ -39,12 +40,14 @@ export class OperatorLog {
     this.#init = init
   }
 
-  /** @param before - the member that died whose place this one takes @param left - members that there are now */
-  member (kind: MemberEvent['kind'], { name, multiaddrs = [], weight = 1 }: Pick<Member, 'name'> & Partial<Pick<Member, 'multiaddrs' | 'weight'>>, before: Replaced | undefined, left: number): void {
+  /** @param before - the member that died whose place this one takes @param left - members that there are now @param keepers - those of them that own keys */
+  member (kind: MemberEvent['kind'], { name, multiaddrs = [], weight = 1 }: Pick<Member, 'name'> & Partial<Pick<Member, 'multiaddrs' | 'weight'>>, before: Replaced | undefined, left: number, keepers = left): void {
     const count = `${left} ${left === 1 ? 'member' : 'members'}`
     const address = multiaddrs.find(each => !isLoopback(each)) ?? multiaddrs[0]
     const where = address === undefined ? '' : ` at ${hostAndPort(address)}`
-    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `member ${show(name)}${where} died: ${weight === 0 ? 'it had no keys' : `${count} now ${left === 1 ? 'answers' : 'answer'} for its keys`}`)
+    // two processes without an open port lose each other with the last member that leads from one to the other
+    const fate = address === undefined && weight === 0 && keepers === 0 ? 'died, or is out of reach' : 'died'
+    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `member ${show(name)}${where} ${fate}: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`)
     if (kind === 'leave') this.#say('info', 'GROUPCACHE_MEMBER_LEFT', `member ${show(name)} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`)
     if (kind !== 'join' || before === undefined) return
     const ago = duration(before.ago)
@@ -52,7 +55,7 @@ export class OperatorLog {
   }
 
   /** To be told every few seconds. */
-  groups (groups: readonly GroupFigures[]): void {
+  groups (groups: ReadonlyArray<GroupFigures & Partial<Served>>): void {
     const now = this.#init.clock.now()
     for (const group of groups) {
       this.#loader(group, now)
@@ -92,10 +95,10 @@ export class OperatorLog {
     }
   }
 
-  #memory (group: GroupFigures, now: number): void {
-    const { name, maxBytes, recentAgain, recentMs } = group
+  #memory (group: GroupFigures & Partial<Served>, now: number): void {
+    const { name, maxBytes, recentAgain, recentGets, recentServed = 0, recentMs } = group
     const before = this.#small.get(name)
-    if (isTooSmall(group, before !== undefined)) {
+    if (isTooSmall({ recentAgain, recentGets: Math.max(recentGets, recentServed) }, before !== undefined)) {
       if (before === undefined) this.#say('warn', 'GROUPCACHE_MEMORY_SMALL', `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} values a second are dropped for room and loaded again. Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`)
       this.#small.set(name, { since: now, seen: now, errors: 0 })
     } else if (before !== undefined && now - before.seen >= 20 * CALM) {
@@ -119,6 +122,10 @@ export class OperatorLog {
     const { emitWarning = warnByNode } = this.#init
     emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })
   }
+}
+
+function heirs (count: number): string {
+  return count === 0 ? 'no member that keeps values is left' : `${count} ${count === 1 ? 'member now answers' : 'members now answer'} for its keys`
 }
 
 function warnByNode (message: string, options: { type: string, code: string }): void {

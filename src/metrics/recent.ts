@@ -8,33 +8,37 @@ const NOTES = 15
 /** Values that were dropped for room and loaded again in the last seconds, and their part of the gets: if they are more, half a minute is not waited for. */
 const AGAIN = { least: 50, part: 0.2 }
 
-type Counts = Pick<GroupFigures, 'gets' | 'loads' | 'failedGets' | 'evictions' | 'loadedAgain'>
+type Counts = Pick<GroupFigures, 'gets' | 'loads' | 'failedGets' | 'evictions' | 'loadedAgain'> & Partial<Pick<GroupFigures, 'serverGets'>>
+type Note = Required<Counts> & { readonly at: number }
+
+/** Gets of other members, which are all that a store has. Only this process knows the figure: the page adds up the gets of all members. */
+export interface Served { readonly recentServed: number }
 
 export class Recent {
   /** The oldest first. */
-  readonly #notes: Array<Counts & { readonly at: number }>
+  readonly #notes: Note[]
 
   /** @param at - when the group began to count */
   constructor (at: number) {
-    this.#notes = [{ at, gets: 0, loads: 0, failedGets: 0, evictions: 0, loadedAgain: 0 }]
+    this.#notes = [{ at, gets: 0, serverGets: 0, loads: 0, failedGets: 0, evictions: 0, loadedAgain: 0 }]
   }
 
   /** To be called at even intervals. */
-  note (at: number, { gets, loads, failedGets, evictions, loadedAgain }: Counts): void {
-    this.#notes.push({ at, gets, loads, failedGets, evictions, loadedAgain })
+  note (at: number, { gets, serverGets = 0, loads, failedGets, evictions, loadedAgain }: Counts): void {
+    this.#notes.push({ at, gets, serverGets, loads, failedGets, evictions, loadedAgain })
     if (this.#notes.length > NOTES) this.#notes.shift()
   }
 
   /** What failed counts no more than it does in the last seconds, for after an outage it is over; what is loaded again counts as it does then where it is much. */
-  until (now: number, counts: Counts): RecentCounts {
-    const before = this.#notes[0] as Counts & { readonly at: number }
-    const since = (name: keyof Counts): number => Math.max(0, counts[name] - before[name])
+  until (now: number, counts: Counts): RecentCounts & Served {
+    const before = this.#notes[0] as Note
+    const since = (name: keyof Counts): number => Math.max(0, (counts[name] ?? 0) - before[name])
     const latest = this.#notes.at(-2) ?? before
     const ms = Math.max(1, now - before.at)
-    const lately = (name: keyof Counts): number => Math.max(0, counts[name] - latest[name])
+    const lately = (name: keyof Counts): number => Math.max(0, (counts[name] ?? 0) - latest[name])
     const inHalfAMinute = (count: number): number => Math.round(count * ms / Math.max(1, now - latest.at))
     const again = lately('loadedAgain')
-    const isMuch = again >= Math.max(AGAIN.least, AGAIN.part * lately('gets'))
-    return { recentMs: ms, recentGets: since('gets'), recentLoads: since('loads'), recentFailed: Math.min(since('failedGets'), inHalfAMinute(lately('failedGets'))), recentEvictions: since('evictions'), recentAgain: Math.max(since('loadedAgain'), isMuch ? inHalfAMinute(again) : 0) }
+    const isMuch = again >= Math.max(AGAIN.least, AGAIN.part * lately('gets'), AGAIN.part * lately('serverGets'))
+    return { recentMs: ms, recentGets: since('gets'), recentServed: since('serverGets'), recentLoads: since('loads'), recentFailed: Math.min(since('failedGets'), inHalfAMinute(lately('failedGets'))), recentEvictions: since('evictions'), recentAgain: Math.max(since('loadedAgain'), isMuch ? inHalfAMinute(again) : 0) }
   }
 }

@@ -10,7 +10,8 @@ import { createTestCluster } from '../../src/testing/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
-import type { Group, GroupOptions, LoadContext } from '../../src/index.js'
+import type { Group, GroupOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
+import type { StandaloneService } from '../../src/standalone-node.js'
 import type { TestCluster } from '../../src/testing/index.js'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)
@@ -141,6 +142,40 @@ describe('a store that reaches an application only through another member', () =
     await group.get(key)
     expect(store.stats().groups['g']).to.include({ items: 1 })
     expect((await store.group<string>('g').getEntry(key)).ttl).to.be.above(400_000)
+  })
+})
+
+describe('a store and its applications', () => {
+  afterEach(stopNodes)
+  const startApp = async (store: StandaloneGroupcache): Promise<StandaloneGroupcache> => {
+    const app = await startNode({ weight: 0, log: false, discovery: [bootstrap([addressOf(store)])] })
+    await app.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+    return app
+  }
+
+  for (const end of ['stop', 'kill'] as const) {
+    it(`give a claim to the next one at once after a ${end} of the application that has it`, async () => {
+      const store = await startNode({ store: true, log: false })
+      const [first, second] = [await startApp(store), await startApp(store)]
+      const [making, waiting] = [first, second].map(app => app.group<string>('g', { loadTimeout: 600_000 })) as [Group<string>, Group<string>]
+      await making.set('known', 'to the store')
+      await until(async () => await waiting.get('known') !== undefined)
+      expect(await making.claim('k')).to.have.property('release')
+      const made = waiting.getOrSet('k', () => 'by the second', { timeout: 20_000 })
+      await (first as StandaloneService)[end]()
+      expect(await made).to.equal('by the second')
+    })
+  }
+
+  it('warn at the store when it has too little memory', async () => {
+    const warnings: string[] = []
+    const store = await startNode({ store: true, maxBytes: 200_000, log: { info: () => {}, warn: text => { warnings.push(text) } } })
+    const group = (await startApp(store)).group<string>('g', { hot: false, load: async key => key.padEnd(5_000) })
+    await until(async () => {
+      await group.getMany(KEYS.slice(0, 100))
+      return warnings.length > 0
+    }, { what: 'the store warns' })
+    expect(warnings[0]).to.include('group "g" has too little memory')
   })
 })
 

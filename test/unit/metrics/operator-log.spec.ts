@@ -21,12 +21,18 @@ describe('what an operator is told', () => {
     log.member('join', { name: 'new\nline' }, { name: 'm3', ago: 600_000 }, 3)
     log.member('leave', { name: 'm2' }, undefined, 1)
     log.member('fail', { name: 'asks', weight: 0 }, undefined, 1)
+    log.member('fail', { name: 'store' }, undefined, 4, 1)
+    log.member('fail', { name: 'last store' }, undefined, 3, 0)
+    log.member('fail', { name: 'asks', weight: 0 }, undefined, 2, 0)
     expect(said).to.deep.equal([
       'MEMBER_DIED cluster "shop": member "m2" at 10.0.1.3:4001 died: 2 members now answer for its keys',
       'MEMBER_BACK cluster "shop": member "m2" is back after 40 s: 3 members',
       'MEMBER_BACK cluster "shop": member "new\\nline" takes the place of "m3", which died 10 min ago: 3 members',
       'MEMBER_LEFT cluster "shop": member "m2" has left: 1 member remains',
-      'MEMBER_DIED cluster "shop": member "asks" died: it had no keys'
+      'MEMBER_DIED cluster "shop": member "asks" died: it had no keys',
+      'MEMBER_DIED cluster "shop": member "store" died: 1 member now answers for its keys',
+      'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left',
+      'MEMBER_DIED cluster "shop": member "asks" died, or is out of reach: it had no keys'
     ])
   })
 
@@ -46,7 +52,7 @@ describe('what an operator is told', () => {
   it('is a group with too little memory, and not one that is simply full', () => {
     const { log, said } = start()
     const full: GroupFigures = { ...NO_FIGURES, maxBytes: 24 * 1024 ** 2, recentGets: 30_000, recentEvictions: 9_000, recentAgain: 300 }
-    for (let i = 0; i < 10; i++) log.groups([{ ...full, name: 'full' }, { ...full, name: 'small', recentAgain: 9_000 }])
+    for (let i = 0; i < 10; i++) log.groups([{ ...full, name: 'full' }, { ...full, name: 'at a store', recentGets: 0, recentServed: 30_000 }, { ...full, name: 'small', recentAgain: 9_000 }])
     expect(said).to.deep.equal(['MEMORY_SMALL cluster "shop": group "small" has too little memory: 300 values a second are dropped for room and loaded again. Raise its maxBytes, now 24 MiB'])
   })
 
