@@ -188,6 +188,17 @@ export class Keeper {
     })
   }
 
+  /**
+   * A member has gone whose keys had other owners before. Else 1. its bond stays; 2. an hour later an owner falls silent; 3. the others are asked what was removed since
+   * the older of the two bonds ended, which nobody remembers; 4. that owner's second copies are dropped.
+   */
+  memberGone (id: string): void {
+    const known = this.#bonds.get(id)
+    if (known !== undefined) known.bond.isSafe = false
+    this.#bonds.delete(id)
+    this.#silentSince.delete(id)
+  }
+
   /** Asks all others what was removed lately, once for all who want to know. Resolves with whether all who answer have told it. */
   hearAll (): Promise<boolean> {
     const now = this.#init.clock.now()

@@ -241,7 +241,8 @@ export class Replicator {
 
   /** Members whose bond with this node has ended say so when they are next sent something. */
   readonly #check = (): void => {
-    const recipients = [...this.#recipients.values()].filter(({ hasCopies }) => hasCopies)
+    // one that has left in order stays among them until the ring changes again
+    const recipients = [...this.#recipients.values()].filter(({ id, hasCopies }) => hasCopies && this.#init.view.get(id) !== undefined)
     this.#checkTimer = recipients.length === 0 ? undefined : this.#init.clock.setTimeout(this.#check, COPY_CHECK)
     for (const recipient of recipients) {
       for (const { group, key } of recipient.takeRefused()) this.#add(group, key, false)

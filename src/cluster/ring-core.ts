@@ -79,7 +79,7 @@ export class RingCore {
     this.#init = init
     const { self: { id: self }, clock, random, groups, network: { log } } = init
     const mayJoin = (id: string): boolean => init.mayJoin?.(id) !== false && !this.network.peer(id).isRefused
-    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, mayJoin, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() } })
+    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, mayJoin, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() }, onGone: id => { this.#onGone(id) } })
     const { view } = this.roster
     this.network = new Network({
       ...init.network,
@@ -201,10 +201,7 @@ export class RingCore {
       this.coherence.onJoin(member.peerId.toString())
       // what becomes its own may be answered from here only while there is contact with it
       void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
-    } else {
-      this.#lose(member.peerId, kind === 'leave' || hasEnded)
-      if (member.weight === 0) for (const group of this.#init.groups.values()) group.onKeylessGone()
-    }
+    } else this.#lose(member.peerId, kind === 'leave' || hasEnded)
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }
@@ -250,6 +247,11 @@ export class RingCore {
 
   #checkMember (id: string): void {
     if (this.view.get(id) === undefined) throw new PeerUnreachableError(id, 'it is no member')
+  }
+
+  #onGone (id: string): void {
+    for (const group of this.#init.groups.values()) group.onMemberGone()
+    this.#keeper.memberGone(id)
   }
 
   #onRing (): void {

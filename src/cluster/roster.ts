@@ -18,6 +18,8 @@ export interface RosterInit {
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
+  /** A member has left or died, and the ring has changed if it had to. It does not for a member without keys, as is each one that stops in order. */
+  onGone?: (id: string) => void
   /** This node has each group; see store-groups.ts. @default false */
   isStore?: boolean | undefined
   /** A member tells of other groups than before. */
@@ -126,6 +128,7 @@ export class Roster {
     this.#init.onMember(kind, removed.member, hasEnded)
     // who says goodbye has owned nothing for a while
     if (removed.ringChanged) this.#ringChanged()
+    rightAfter(() => { if (!this.view.has(id)) this.#init.onGone?.(id) })
   }
 
   /** The groups look through all they hold, so once for all changes of a tick: a table may bring many. */

@@ -109,6 +109,7 @@ export class Claims<V> {
     if (wasOwner && !peers.isOwner(key)) return 0
     const flight = flights.start(key, () => undefined)
     flight.isClaimed = true
+    this.#init.loader.times.dropped.loaded(key, clock.now())
     flight.goOn(() => {})
     // not counted: a process that started again, under the same peer id, would take what came of an earlier claim for a later one's
     const half = 1 + Math.floor(this.#init.random() * (Number.MAX_SAFE_INTEGER / 2 - 1))

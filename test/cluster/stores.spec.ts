@@ -167,16 +167,19 @@ describe('a store and its applications', () => {
     })
   }
 
-  it('warn at the store when it has too little memory', async () => {
-    const warnings: string[] = []
-    const store = await startNode({ store: true, maxBytes: 200_000, log: { info: () => {}, warn: text => { warnings.push(text) } } })
-    const group = (await startApp(store)).group<string>('g', { hot: false, load: async key => key.padEnd(5_000) })
-    await until(async () => {
-      await group.getMany(KEYS.slice(0, 100))
-      return warnings.length > 0
-    }, { what: 'the store warns' })
-    expect(warnings[0]).to.include('group "g" has too little memory')
-  })
+  for (const by of ['load', 'getOrSet']) {
+    it(`warn at the store when it has too little memory for what comes by ${by}`, async () => {
+      const warnings: string[] = []
+      const store = await startNode({ store: true, maxBytes: 200_000, log: { info: () => {}, warn: text => { warnings.push(text) } } })
+      const load = async (key: string): Promise<string> => key.padEnd(5_000)
+      const group = (await startApp(store)).group<string>('g', { hot: false, ...by === 'load' ? { load } : {} })
+      await until(async () => {
+        await Promise.all(KEYS.slice(0, 100).map(key => by === 'load' ? group.get(key) : group.getOrSet(key, () => load(key))))
+        return warnings.length > 0
+      }, { what: 'the store warns' })
+      expect(warnings[0]).to.include('group "g" has too little memory')
+    })
+  }
 })
 
 describe('a store with a folder', () => {

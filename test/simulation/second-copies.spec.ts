@@ -1,6 +1,9 @@
 // In virtual time: with second copies, what a process had that is killed is answered by the next in line, and loaded by nobody.
 
 import { expect } from 'chai'
+import { Recipient } from '../../src/cluster/recipient.js'
+import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -75,6 +78,30 @@ describe('with second copies, what a killed process had', () => {
     cluster.cut([cut], cluster.live)
     expect(await cluster.loads(), what).to.deep.equal([])
   }))
+
+  it('is there for a process that falls silent long after another one has left in order, to which nobody sends anything any more', async () => {
+    const cluster = new Cluster(1)
+    const [caller, leaving, frozen] = cluster.nodes
+    await cluster.fill()
+    await cluster.run(COPIED)
+    await cluster.done(leaving.leave())
+    cluster.live = cluster.live.filter(node => node !== leaving)
+    await cluster.run(SETTLED)
+    // 1. a key is removed; 2. all forget that, and cannot say any more what was removed since the member left
+    await cluster.done(caller.group.remove('another'))
+    await cluster.run(REMOVALS_KEPT_FOR)
+    let sent = 0
+    const restore = patch(Recipient, 'send', send => function (this: Recipient) {
+      if (this.id === leaving.id) sent++
+      return send.call(this)
+    })
+    await cluster.run(SETTLED).finally(restore)
+    await cluster.done(caller.group.remove('one more'))
+    frozen.freeze()
+    cluster.live = cluster.live.filter(node => node !== frozen)
+    await cluster.run(2 * SETTLED)
+    expect([await cluster.loads(), sent]).to.deep.equal([[], 0])
+  })
 
   it('is not what was removed while the next in line had lost touch with the owner', () => each(async (cluster, what) => {
     await cluster.run(COPIED)

@@ -13,7 +13,7 @@ import { groupSettings } from '../../src/group/settings.js'
 import { Answers } from '../../src/peer/responder.js'
 import { isMoved, toKeep } from '../../src/wire/ask.js'
 import { FoundValues } from '../../src/wire/found-values.js'
-import { CATCH_UP, CLAIM, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
+import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
 import { RemoteFailure, toFailure } from '../../src/wire/remote-failure.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
@@ -389,7 +389,6 @@ export class GroupNode implements Peers {
       .on(FORGET, (peer, { ticket, removal }) => coherence.serveForget(peer, ticket, removal))
       .on(FORGET_EXPIRED, (peer, { ticket, removal }) => coherence.serveForget(peer, ticket, removal))
       .on(CATCH_UP, (_peer, elapsed) => coherence.serveCatchUp(elapsed))
-      .on(CLAIM, (peer, { key }, stream) => this.cacheGroup?.grant(key, peer, stream) ?? 0)
       .on(NUMBERED_CLAIM, (peer, { key, number }, stream) => this.cacheGroup?.grant(key, peer, stream, number) ?? 0)
       .on(SETTLE, (peer, { id, made }) => this.cacheGroup?.settle(id, peer, made) === true)
       .on(HOW_OLD, (_peer, { key }) => this.cacheGroup?.howOld(key))
@@ -439,7 +438,7 @@ export class GroupNode implements Peers {
       if (!there.isUp) throw new PeerUnreachableError(id, 'it is down')
       return (there.ring.join() === this.ring.join() ? there.cacheGroup?.heldFor(this.self, this.mark, (question as { most: number }).most) : undefined) as A
     }
-    return this.#request(id, message.name.replace('_', '-') as Verb, whatIn(question), async node => await node.#answers().to(message.type, 1)?.handle(this.self, question, { isClosed: false }) as A)
+    return this.#request(id, message.name.replace('_', '-') as Verb, whatIn(question), async node => await node.#answers().to(message.type, 2)?.handle(this.self, question, { isClosed: false }) as A)
   }
 
   async #getMany (id: string, { keys }: { keys: readonly string[] }): Promise<FoundValues> {
