@@ -105,6 +105,7 @@ export class Keeper {
     const isTaken = (value: SentValue): boolean => {
       if (isOwner) return server.takeOver(value, format)
       server.keepSecond(value, format, known.bond, isHeir)
+      known.hasCopies = true
       return true
     }
     const refused = values.flatMap((value, i) => current[i] === true && isTaken(value) ? [] : i)
@@ -157,7 +158,7 @@ export class Keeper {
     }
     // what is under it counts no more
     if (present !== undefined) present.bond.isSafe = false
-    this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.drops, isAnswered: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
+    this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.drops, isAnswered: false, hasCopies: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
     return { bond: number, isKept: false, hasOthers: false, refused: [] }
   }
 
@@ -170,11 +171,11 @@ export class Keeper {
   ringChanged (): void {
     const { view, groups, clock, coherence } = this.#init
     const doubtful: Bond[] = []
-    for (const [id, { bond }] of this.#bonds) {
+    for (const [id, { bond, hasCopies }] of this.#bonds) {
       if (view.get(id) !== undefined) continue
       this.#bonds.delete(id)
       this.#silentSince.delete(id)
-      if (clock.now() >= bond.toldUntil) doubtful.push(bond)
+      if (hasCopies && clock.now() >= bond.toldUntil) doubtful.push(bond)
     }
     const hasSeconds = doubtful.length > 0 && [...groups.values()].some(({ memory }) => memory.secondItems > 0)
     const since = Math.min(...[...groups.values()].map(({ doubtSince }) => doubtSince), ...hasSeconds ? doubtful.map(bond => clock.now() - this.#silence(bond)) : [])
@@ -263,6 +264,8 @@ interface KnownBond {
   readonly drops: number
   /** The owner has used a number of it. Until then it may not know that this node has nothing of what it sent before: the answer can be lost. */
   isAnswered: boolean
+  /** Second copies were kept under it. Else nobody has kept it up, and it may be hours old: to ask what was removed since then would cost the copies of others. */
+  hasCopies: boolean
   /** Removals that the owner had heard of before it was told the number, the ones told last at the end; this node may never hear of some. */
   readonly heard: Set<Ticket>
   /** What it said that it had heard of, when it was asked. */

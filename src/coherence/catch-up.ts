@@ -93,6 +93,12 @@ export class CatchUp {
     return ids.every(id => this.#told.has(id))
   }
 
+  /** Whether a peer has said what this node missed, and is in touch since: it lets no removal count as done without this node for MAX_STANDSTILL. */
+  isUpToDateWith (id: string): boolean {
+    const { network, clock } = this.#init
+    return this.#told.has(id) && clock.now() < (network.peer(id).lastContact ?? -Infinity) + MAX_STANDSTILL / 2
+  }
+
   /** Asks those of them that have not said it. Never rejects. */
   async hear (ids: readonly string[]): Promise<void> {
     await Promise.allSettled(ids.filter(id => !this.#told.has(id)).map(id => this.with(id)))
@@ -215,11 +221,11 @@ export class Reunion {
     await this.#askEach(ring.others(), id => catchUp.with(id))
   }
 
-  /** A member is back. */
-  async with (id: string): Promise<void> {
+  /** A member is back. @param onlyAsks - it has no keys: where it cannot be asked, all is as if it were still away, and it is asked before it gets an answer */
+  async with (id: string, onlyAsks = false): Promise<void> {
     // what only it knew has gone with it
     if (await this.#isCaughtUpWith(id) || this.#init.network.peer(id).isGone) return
-    this.#init.catchUp.dropAll()
+    if (!onlyAsks) this.#init.catchUp.dropAll()
     void this.#keepCatchingUpWith(id)
   }
 

@@ -3,7 +3,7 @@
 
 import { NotStartedError } from '@libp2p/interface'
 import { pause, within } from '../clock.js'
-import { LEASE, MAX_MEMBERS, TAKE_OVER_TIMEOUT } from '../constants.js'
+import { LEASE, MAX_MEMBERS, TAKE_OVER_TIMEOUT, REMOVALS_KEPT_FOR } from '../constants.js'
 import { abortReason, onAbortOf } from '../flight/abort-signal.js'
 import { Announcer } from './announcer.js'
 import { CatchUp, Reunion } from './catch-up.js'
@@ -23,6 +23,8 @@ import type { WideRemoval } from './removal-memory.js'
 
 /** Milliseconds until members are asked again that have not said what this node missed. */
 const RETRY_PAUSE = 200
+/** Milliseconds that gets wait for a member of weight 0 that is back: a serverless function may be frozen again already, and one wakes all the time. */
+const ASKER_PATIENCE = 300
 
 export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   ring: Ring
@@ -35,6 +37,8 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   random: () => number
   /** This process stood still for so many milliseconds: the others may have given it up. */
   onStandstill?: (elapsed: number) => void
+  /** Whether a member has weight 0. @default none has */
+  onlyAsks?: (id: string) => boolean
   log: Logger
 }
 
@@ -54,6 +58,11 @@ export class Coherence {
   readonly #lost = new Set<string>()
   #isRunning = false
   /**
+   * When this process last woke. 1. It logs a removal, and is frozen for an hour; 2. it wakes, logs another one, and forgets the first; 3. a member asks what it has missed in
+   * that hour and some seconds before; 4. this process cannot say, and that member drops everything. So the log does not age for a while.
+   */
+  #wokenAt = -Infinity
+  /**
    * Rejects each removal under way when the node stops: what is pending then is not known to be done. Not one promise that they
    * all wait for: it would keep something of each of them for as long as the node runs.
    */
@@ -63,7 +72,7 @@ export class Coherence {
   constructor (init: CoherenceInit) {
     this.#init = init
     const { groups, clock } = init
-    this.#removals = new RemovalLog(clock)
+    this.#removals = new RemovalLog(clock, () => clock.now() < this.standing.until && clock.now() >= this.#wokenAt + REMOVALS_KEPT_FOR)
     this.#announcer = new Announcer(init)
     this.takeOverCheck = new TakeOverCheck({ ...init, recent: this.#recent })
     this.#coordinator = new Coordinator({ ...init, heardBy: id => this.takeOverCheck.heardBy(id), announcer: this.#announcer, removals: this.#removals, recent: this.#recent })
@@ -74,6 +83,7 @@ export class Coherence {
       clock,
       onLapse: () => { for (const group of groups.values()) group.detachAll() },
       catchUp: elapsed => {
+        this.#wokenAt = clock.now()
         init.onStandstill?.(elapsed)
         return this.#reunion.afterStandstill(elapsed)
       }
@@ -245,7 +255,8 @@ export class Coherence {
     this.#coordinator.joined(id)
     if (!this.#lost.delete(id) || !this.#isRunning) return
     this.#init.network.peer(id).reached()
-    void this.standing.suspendFor(() => this.#reunion.with(id))
+    if (this.#init.onlyAsks?.(id) !== true) void this.standing.suspendFor(() => this.#reunion.with(id))
+    else if (!this.#catchUp.isUpToDateWith(id)) void this.standing.suspendFor(() => within(this.#init.clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
   }
 
   /**

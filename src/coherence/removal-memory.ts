@@ -27,9 +27,12 @@ export class RemovalLog {
   #bytes = 0
   /** When the newest removal was logged that is missing; undefined = none is. */
   #droppedUntil: number | undefined
+  readonly #mayAge: () => boolean
 
-  constructor (clock: Clock) {
+  /** @param mayAge - false = this process has stood still lately, and the others are about to ask for what it logged before that */
+  constructor (clock: Clock, mayAge = () => true) {
     this.#clock = clock
+    this.#mayAge = mayAge
   }
 
   add (announced: Announced): void {
@@ -39,7 +42,7 @@ export class RemovalLog {
     // many at once: taking the first off an array moves all the others
     const oldest = now - REMOVALS_KEPT_FOR
     if (!this.#fits(1)) this.#dropWhile(() => !this.#fits(0.5))
-    else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10) this.#dropWhile(({ at }) => at < oldest)
+    else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) this.#dropWhile(({ at }) => at < oldest)
   }
 
   /** The oldest, and the next one, and so on. */

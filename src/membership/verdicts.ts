@@ -80,8 +80,8 @@ export class Verdicts {
 
   #take (record: MemberRecord, { isOwnWord = false, hasEnded = false } = {}): boolean {
     const { table, clock, detector, notices, strangers, onChange } = this.#init
-    // this node knows nobody yet
-    if (isOwnWord && isPresent(record) && table.presentCount <= 1) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
+    // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one wakes an hour later; 3. its table names the other one as alive
+    if (isOwnWord && isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
     const known = table.get(record.id)
     if (known !== undefined && supersedes(record, known) && !this.#restless.mayChange(known, record, clock.now())) {
       this.refuse(record.id, record, 'it comes back, or changes its place on the ring, too often')

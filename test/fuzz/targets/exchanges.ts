@@ -57,7 +57,7 @@ class Ours {
   #onStream: StreamHandler | undefined
 
   get parts (): { protocol: string, dialler: Dialler, registrar: Registrar, network: Network, log: ReturnType<typeof fakeLog> } {
-    const dialler = { openStream: async () => this.stream.stream, abortConnectionOf: () => {} } as unknown as Dialler
+    const dialler = { openStream: async () => this.stream.stream, isConnected: () => true, abortConnectionOf: () => {} } as unknown as Dialler
     const registrar = { handle: async (_protocol: string, handler: StreamHandler) => { this.#onStream = handler } } as unknown as Registrar
     return { protocol: '/test', dialler, registrar, network: lonelyNetwork(), log: this.log }
   }

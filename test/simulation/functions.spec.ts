@@ -1,0 +1,103 @@
+// In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever they do, the store keeps its values.
+
+import { expect } from 'chai'
+import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { Verdicts } from '../../src/membership/verdicts.js'
+import { patch } from '../support/patch.js'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
+import type { SimNode } from '../support/sim/sim-node.js'
+
+const LONG = 3 * REMOVALS_KEPT_FOR
+
+async function filled (count: 1 | 2): Promise<{ cluster: CalmCluster, store: SimNode, first: SimNode, second: SimNode }> {
+  const cluster = new CalmCluster(1, {}, 'others')
+  const [store, first, , second] = cluster.nodes
+  cluster.start(store, ...[first, second].slice(0, count))
+  await cluster.run(SETTLED)
+  await cluster.done(first.group.getMany(KEYS))
+  expect(store.group.stats().items).to.equal(KEYS.length)
+  return { cluster, store, first, second }
+}
+
+describe('a store keeps its values when a function wakes', () => {
+  it('that has heard of a removal before it was frozen for long, and knows of another one before the store asks it', async () => {
+    const { cluster, store, first } = await filled(1)
+    await cluster.done(store.group.remove('before'))
+    first.freeze()
+    await cluster.run(LONG)
+    const heal = cluster.cut([store], [first])
+    first.thaw('timers first')
+    await cluster.run(SETTLED)
+    await cluster.done(first.group.remove('after'))
+    heal()
+    await cluster.run(SETTLED)
+    expect([store.sees(), store.group.stats().items]).to.deep.equal([first.sees(), KEYS.length])
+  })
+
+  it('that tells of another one, which is still frozen', async () => {
+    const { cluster, store, first, second } = await filled(2)
+    for (const node of [first, second]) node.freeze()
+    await cluster.run(LONG)
+    first.thaw('timers first')
+    let isTakenIn = false
+    await cluster.run(3 * SETTLED, () => {
+      isTakenIn ||= store.core.view.has(second.id)
+      return false
+    })
+    expect([store.core.view.has(first.id), isTakenIn, store.group.stats().items]).to.deep.equal([true, false, KEYS.length])
+  })
+
+  it('and is frozen again as it becomes a member; gets wait for it only for a moment', async () => {
+    const { cluster, store, first, second } = await filled(2)
+    first.freeze()
+    await cluster.run(2 * SETTLED)
+    first.thaw('timers first')
+    await cluster.run(SETTLED, () => store.core.view.has(first.id))
+    first.freeze()
+    const begin = cluster.now
+    await cluster.done(second.group.getMany(KEYS))
+    const took = cluster.now - begin
+    await cluster.run(SETTLED)
+    expect([store.group.stats().items, took < 500]).to.deep.equal([KEYS.length, true])
+  })
+
+  it('and has its answer before it is a member again; the store does not stop to ask it once more', async () => {
+    const { cluster, store, first } = await filled(1)
+    first.freeze()
+    await cluster.run(2 * SETTLED)
+    // the news that it lives is late
+    const restore = patch(Verdicts, 'takeOwnWord', takeOwnWord => function (this: Verdicts, record) { return record.id !== first.id && takeOwnWord.call(this, record) })
+    first.thaw('timers first')
+    await cluster.done(first.group.get('new')).then(() => cluster.run(100)).finally(restore)
+    const { lapses } = store.core.coherence.standing
+    expect(store.core.view.has(first.id)).to.equal(false)
+    store.membership.hear(first.id, { ...first.membership.self, incarnation: first.membership.self.incarnation + 1 })
+    expect([store.core.view.has(first.id), store.core.coherence.standing.lapses]).to.deep.equal([true, lapses])
+  })
+
+  it('and is frozen before the store could ask it what it has removed, which the store learns when it wakes again', async () => {
+    const { cluster, store, first, second } = await filled(2)
+    const heal = cluster.cut([first], [store, second])
+    await cluster.run(2 * SETTLED)
+    await cluster.done(first.group.remove('k0'))
+    first.freeze()
+    heal()
+    store.membership.hear(first.id, { ...first.membership.self, incarnation: first.membership.self.incarnation + 1 })
+    expect(store.core.view.has(first.id)).to.equal(true)
+    await cluster.run(2 * SETTLED)
+    expect(store.group.stats().items).to.equal(KEYS.length)
+    first.thaw('timers first')
+    await cluster.run(2 * SETTLED)
+    expect([store.group.peek('k0'), store.group.stats().items]).to.deep.equal([undefined, KEYS.length - 1])
+  })
+
+  it('but for what the function has removed while the two were apart', async () => {
+    const { cluster, store, first } = await filled(1)
+    const heal = cluster.cut([store], [first])
+    await cluster.run(2 * SETTLED)
+    await cluster.done(first.group.remove('k0'))
+    heal()
+    await cluster.run(2 * SETTLED)
+    expect([store.group.peek('k0'), store.group.stats().items]).to.deep.equal([undefined, KEYS.length - 1])
+  })
+})
