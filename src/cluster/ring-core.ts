@@ -369,8 +369,8 @@ export class RingPeers extends GroupRing implements Peers {
     return this.#init.roster.past.formerOwner(key, id, this.#group)
   }
 
-  takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number): ReturnType<Peers['takeOverCheck']> {
-    return this.#init.coherence.takeOverCheck.of(id, group, key, since, timeout)
+  takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
+    return this.#init.coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
   }
 
   hearAll (): Promise<boolean> {

@@ -146,9 +146,9 @@ export class RecentRemovals {
     return this.tickets(group, key, tags, since)?.length !== 0
   }
 
-  /** When a removal of a key by its name, or of all of its group, was last under way here. */
-  lastOf (group: string, key: string): number {
-    const slots = [all(group), one('key', group, key)].map(number => this.#at.find(number))
+  /** When a removal of a key by its name, by one of these tags, or of all of its group, was last under way here. */
+  lastOf (group: string, key: string, tags: readonly string[]): number {
+    const slots = numbersOf(group, key, tags).map(number => this.#at.find(number))
     return Math.max(-Infinity, ...slots.map(slot => slot === undefined ? -Infinity : this.#at.at(slot)))
   }
 

@@ -71,19 +71,19 @@ export class TakeOverCheck {
     this.#init = init
   }
 
-  /** @param movedAt - when the key went from that member to another one @param timeout - for it to say what it has heard of @returns nothing where it may have what was removed */
-  of (id: string, group: string, key: string, movedAt: number, timeout: number): MayTake | undefined | Promise<MayTake | undefined> {
+  /** @param movedAt - when the key went from that member to another one @param timeout - for it to say what it has heard of @param known - tags of the value, where it was seen before @returns nothing where it may have what was removed */
+  of (id: string, group: string, key: string, movedAt: number, timeout: number, known: readonly string[] = []): MayTake | undefined | Promise<MayTake | undefined> {
     const { recent } = this.#init
     // 1. this member confirms a removal; 2. the key is its own from now on; 3. the former owner, which has not heard yet, is asked for the value
     const since = movedAt - MISSED_MARGIN
     const mayTake = (heard: Heard): MayTake => tags => heard.hasAll(recent.tickets(group, key, tags, since))
-    const removed = recent.tickets(group, key, [], since)
+    const removed = recent.tickets(group, key, known, since)
     if (removed === undefined) return undefined
     const heard = this.#heard.get(id) ?? NOTHING
     if (heard.hasAll(removed)) return mayTake(heard)
     // it had not heard of them then, and is not asked again for each key
-    if (recent.lastOf(group, key) < heard.askedAt) return undefined
-    return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, [], since))).then(heard => heard && mayTake(heard))
+    if (recent.lastOf(group, key, known) < heard.askedAt) return undefined
+    return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, known, since))).then(heard => heard && mayTake(heard))
   }
 
   /** What a member has heard of by now; nothing where it does not say. */

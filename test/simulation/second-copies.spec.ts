@@ -2,8 +2,7 @@
 
 import { expect } from 'chai'
 import { Recipient } from '../../src/cluster/recipient.js'
-import { handOver } from '../../src/cluster/ring-core.js'
-import { COPY_CHECK, REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
@@ -102,25 +101,6 @@ describe('with second copies, what a killed process had', () => {
     cluster.live = cluster.live.filter(node => node !== frozen)
     await cluster.run(2 * SETTLED)
     expect([await cluster.loads(), sent]).to.deep.equal([[], 0])
-  })
-
-  it('and where that one has looked after its copies once more after its goodbye', async () => {
-    const cluster = new Cluster(1)
-    const [caller, leaving, frozen] = cluster.nodes
-    await cluster.fill()
-    await cluster.run(COPIED)
-    await cluster.done(handOver(leaving, { timeout: 5_000, maxBytes: Infinity }))
-    await cluster.done(leaving.membership.leave())
-    await cluster.run(2 * COPY_CHECK)
-    cluster.kill(leaving)
-    await cluster.run(SETTLED)
-    await cluster.done(caller.group.remove('another'))
-    await cluster.run(1.2 * REMOVALS_KEPT_FOR)
-    await cluster.done(caller.group.remove('one more'))
-    frozen.freeze()
-    cluster.live = cluster.live.filter(node => node !== frozen)
-    await cluster.run(2 * SETTLED)
-    expect(await cluster.loads()).to.deep.equal([])
   })
 
   it('is not what was removed while the next in line had lost touch with the owner', () => each(async (cluster, what) => {

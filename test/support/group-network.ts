@@ -311,8 +311,8 @@ export class GroupNode implements Peers {
     return [this.former, this.before].filter(former => former !== undefined)
   }
 
-  takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number): ReturnType<Peers['takeOverCheck']> {
-    return this.coherence.takeOverCheck.of(id, group, key, since, timeout)
+  takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
+    return this.coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
   }
 
   /** Whether the others say what was removed. */

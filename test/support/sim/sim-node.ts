@@ -103,7 +103,7 @@ export class SimNode implements Host {
     this.clock = new SimClock(network.scheduler, this, Math.floor(random() * 1e6), skew)
     this.transport = new SimTransport(this)
     const onlyAsks = makers === 'others' && Number(name.slice(1)) % 2 === 1
-    const self: MemberRecord = { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], ...place, ...(makers === 'others' ? { groups: tellGroups(['g'], () => ({ hasLoader: onlyAsks, ttl: Infinity, staleWhileRevalidate: 0, staleIfError: 0, format: DEFAULT_FORMAT, copies: options.copies ?? 1 })) as string } : {}) }
+    const self: MemberRecord = { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], ...place, ...(makers === 'others' ? { groups: tellGroups(['g'], () => ({ hasLoader: onlyAsks, ttl: Number(options.ttl ?? Infinity), staleWhileRevalidate: 0, staleIfError: 0, format: DEFAULT_FORMAT, copies: options.copies ?? 1 })) as string } : {}) }
     const log = this.#logger()
     this.core = new RingCore({
       figures: () => { throw new Error('nobody looks at a simulation') },

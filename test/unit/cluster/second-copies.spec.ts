@@ -353,3 +353,17 @@ describe('the second copy of a value', () => {
     expect(clock.timers).to.equal(0)
   })
 })
+
+describe('an owner that has gone after its lease had ended', () => {
+  it('makes the holder ask the others what was removed only if it had copies there: any other bond may be hours old', async () => {
+    const askedAfter = async (hasCopies: boolean): Promise<string[]> => {
+      const holder = new Successor()
+      // the first frame only makes the bond
+      await (hasCopies ? holder.take() : holder.takeLate(0))
+      holder.clock.jump(2 * LEASE)
+      await holder.loseOwner()
+      return holder.asked.map(([id]) => id)
+    }
+    expect([await askedAfter(true), await askedAfter(false)]).to.deep.equal([['c'], []])
+  })
+})

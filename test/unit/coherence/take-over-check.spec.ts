@@ -40,6 +40,18 @@ describe('the value of a former owner', () => {
     }
   })
 
+  it('is asked about anew where one of its tags was removed since, once its tags are known', async () => {
+    const [clock, network, recent] = [new FakeClock(), new FakeNetwork('me', 'b'), new RecentRemovals()]
+    const check = new TakeOverCheck({ network, recent, clock, log: fakeLog() })
+    network.onCatchUp = async () => []
+    await check.heardBy('b')
+    await clock.advance(1_000)
+    recent.note(tag.removal, tag.ticket, clock.now())
+    network.onCatchUp = async () => [tag]
+    const mayTake = async (...known: string[]): Promise<boolean | undefined> => (await check.of('b', 'g', 'k', 0, 500, known))?.(['t'])
+    expect([await mayTake(), await mayTake('t')]).to.deep.equal([false, true])
+  })
+
   it('is asked about anew where there was a removal since', async () => {
     const { recent, network, clock, mayTake } = start(async () => [k], k)
     expect(await mayTake('k')).to.equal(true)
