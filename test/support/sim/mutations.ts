@@ -25,6 +25,7 @@ import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
 import { oldBehindFirewalls } from './behind-firewalls.js'
+import { oldFromLastToHear } from './last-to-hear.js'
 import { oldAfterLateClear } from './late-clear.js'
 import { oldBesideUnmet } from './never-met.js'
 import { oldAtNewcomer } from './newcomer.js'
@@ -220,8 +221,7 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'the ids of claims come again', makers: 'callers', kind: 'deploys', apply: repeatsClaims },
   {
     name: 'a load for the owner of a key joins one that is under way',
-    makers: 'others',
-    from: 400,
+    story: oldFromLastToHear,
     apply: () => patch(OwnLoads<unknown>, 'loadFor', original => function (this: OwnLoads<unknown>, owner, key, caller, isOld) { return this.forOthers.get(key)?.wait({ caller }) ?? original.call(this, owner, key, caller, isOld) })
   },
   { name: 'what has expired is fresh', makers: 'callers', apply: () => all(patch(GroupMemory<unknown>, 'expire', () => nothing), patch(GroupMemory<unknown>, 'expireTagged', () => nothing)) },
