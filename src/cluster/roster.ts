@@ -18,7 +18,7 @@ export interface RosterInit {
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
-  /** A member has left or died, and the ring has changed if it had to. It does not for a member without keys, as is each one that stops in order. */
+  /** A member has left or died. Called after the ring has changed, and also where it stays: a member that stops in order has no keys by then. */
   onGone?: (id: string) => void
   /** This node has each group; see store-groups.ts. @default false */
   isStore?: boolean | undefined

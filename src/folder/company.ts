@@ -80,8 +80,8 @@ export class Company {
     if (await this.#init.isDead(id)) this.#apart.delete(id)
   }
 
-  /** A member has come. Whoever shares the folder has left a mark before it joins. @param lives - of all that have marks now */
-  async meet (id: string, lives: Promise<readonly Life[]>): Promise<'shares' | 'first stranger' | 'stranger'> {
+  /** A member has come. Whoever shares the folder has left a mark before it joins. @param lives - of all that have marks now @returns whether it is the first member that does not share the folder */
+  async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
     let life: Life | undefined
     let isFirst: boolean
     try {
@@ -90,12 +90,9 @@ export class Company {
       isFirst = this.#stranger === undefined
       if (life === undefined) this.#stranger = id
     }
-    if (life !== undefined) {
-      putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
-      return 'shares'
-    }
-    await this.#init.storage.append(STRANGERS, new Uint8Array())
-    return isFirst ? 'first stranger' : 'stranger'
+    if (life === undefined) await this.#init.storage.append(STRANGERS, new Uint8Array())
+    else putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    return life === undefined && isFirst
   }
 
   /** This process has lived for so long that it would have met a member with another folder. */

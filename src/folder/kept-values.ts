@@ -147,7 +147,7 @@ export class KeptValues {
   }
 
   async #meet (id: string): Promise<void> {
-    if (await this.#company.meet(id, this.#lives()) === 'first stranger') this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
+    if (await this.#company.meet(id, this.#lives())) this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
   }
 
   /** Takes up what there is of a group. Hot values come first. Never rejects. */

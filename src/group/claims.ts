@@ -138,7 +138,7 @@ export class Claims<V> {
     return keep
   }
 
-  /** Those who have left make nothing any more. */
+  /** Ends the claims of members that have gone. */
   endOfAbsent (): void {
     const { peers } = this.#init
     for (const [id, { holder }] of this.#given) if (holder !== peers.self && !peers.members.includes(holder)) this.#end(id)

@@ -3,7 +3,7 @@
 // these, a message can go through all of them in one step, in frames that any peer reads, and with the same outcome for each layer.
 // The short way also knows when nobody reads the encrypted bytes any more, and releases them. Small frames of other streams leave together, see SmallFrames.
 //
-// There is no option for that. So this replaces a method of our streams, and one of their connections, where all is as it is known to be. In any other
+// There is no option for that. So this replaces a method of our streams, and some of their connections, where all is as it is known to be. In any other
 // case, and wherever something waits, is paused, or ends, the usual way is taken.
 
 import { Uint8ArrayList } from 'uint8arraylist'
@@ -334,7 +334,7 @@ const FLAGS_AT = 3
 const ENDING = 4 | 8
 
 /**
- * Yamux sends each frame by itself: encrypted, written, and read. Opening a stream, choosing its protocol and closing it take ten frames of a few bytes, and
+ * Yamux sends each frame by itself: encrypted, written, and read. Opening a stream, choosing its protocol and closing it take some ten frames of a few bytes, and
  * two members that meet open five streams. Here small frames wait until this process has nothing left to do in this tick, and leave as one message.
  */
 class SmallFrames {

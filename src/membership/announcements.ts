@@ -20,7 +20,7 @@ const FEW_MEMBERS = 8
 const MAX_REST = 30_000
 /**
  * Newcomers may come to a busy seed with long gaps, and their announcements get lost while gossip links form. So among more than `many` members a node asks its sponsor again
- * so many `times`, `every` so many milliseconds after the last new member: one table costs a twentieth of one announcement.
+ * so many `times`, `every` so many milliseconds after the last new member: a table costs two members time, an announcement all of them.
  */
 const ASK_AGAIN = { many: 16, times: 3, every: 3_000 }
 
