@@ -34,6 +34,9 @@ export function show (value: unknown): string {
   return typeof value === 'function' ? 'a function' : Object.prototype.toString.call(value)
 }
 
+/** `process.emitWarning`, or what takes its place. */
+export type Emit = (message: string, options: { type: string, code: string }) => void
+
 /** How a warning of Node is labelled. Node prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {
   return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }

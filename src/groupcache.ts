@@ -93,7 +93,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   readonly #readiness = new Readiness(() => this.#cluster.core.names, () => this.members.length, () => this.#search.isOver)
   readonly #search = new Search(systemClock, () => { this.#readiness.recheck() })
-  readonly #life = new Life({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
+  readonly #life = new Lifecycle({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
 
   /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
   constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean) {
@@ -558,7 +558,7 @@ export interface LifeInit {
 }
 
 /** The life of a service: its node starts and stops it, and so may the application, at any time and as often as it likes. */
-export class Life {
+export class Lifecycle {
   readonly #init: LifeInit
   #isNodeStarting = false
   #phase: 'stopped' | 'listening' | 'joined' | 'leaving' = 'stopped'

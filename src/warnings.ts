@@ -3,9 +3,7 @@
 import { isLoopback } from './libp2p/ip-ranges.js'
 import { multiaddr } from '@multiformats/multiaddr'
 import { HandshakeRefusedError, show, warningOf } from './errors.js'
-import type { NameTakenError } from './errors.js'
-
-type Emit = (message: string, options: { type: string, code: string }) => void
+import type { Emit, NameTakenError } from './errors.js'
 
 export class Warnings {
   readonly #emit: Emit

@@ -1,4 +1,4 @@
-// The architecture: imports point down only. See docs/architecture.md.
+// The architecture: imports point down only, and a name stands for one thing. See docs/architecture.md.
 
 import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'
@@ -102,5 +102,18 @@ describe('the layers', () => {
     const edges = new Map(sourceFiles().map(file => [file, importsOf(file).flatMap(link => target(link) ?? [])]))
     expect(findCycle(edges)).to.equal(undefined)
     expect(findCycle(new Map([['a', ['b']], ['b', ['c']], ['c', ['a']]]))).to.deep.equal(['a', 'b', 'c', 'a'])
+  })
+})
+
+describe('the names of classes and types', () => {
+  it('each stand for one thing', () => {
+    const filesByName = new Map<string, string[]>()
+    for (const file of sourceFiles()) {
+      for (const [name] of readFileSync(join(SRC, file), 'utf8').matchAll(/(?<=^(?:export )?(?:abstract )?(?:class|interface|type) )\w+/gm)) {
+        filesByName.set(name, [...filesByName.get(name) ?? [], file])
+      }
+    }
+    expect(filesByName.size).to.be.greaterThan(100)
+    expect([...filesByName].filter(([, files]) => files.length > 1).map(([name, files]) => `${name}: ${files.join(', ')}`)).to.deep.equal([])
   })
 })

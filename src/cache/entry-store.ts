@@ -17,7 +17,7 @@ import { Demand, Entry } from './entry.js'
 import { Estate } from './estate.js'
 import type { Access } from '../tables/columns.js'
 import type { Arena, Memory } from './arena.js'
-import type { PackedValues } from './estate.js'
+import type { ValuePacker } from './estate.js'
 import type { Home } from './entry.js'
 import type { Fate, Lease } from './lease.js'
 
@@ -35,7 +35,7 @@ export interface EntryStoreInit {
 }
 
 /** Takes values out of their memory. */
-export interface Found {
+export interface ValueSink {
   /** Whether this member tells the asker of removals of what is added next. */
   mayKeep: boolean
   /** @param from - where the value lies, from `at` on @returns false = it does not take this */
@@ -156,7 +156,7 @@ export class EntryStore<V> implements Home {
    * @param isOwner - that member owns the key: no lease counts
    * @returns whether there is one that `found` takes
    */
-  answer (key: string, now: number, found: Found, isOwner: boolean): boolean {
+  answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
     const slot = this.#index.find(key)
     if (slot === undefined) return false
     const { freshUntil, address, length, tags, demandCount, demandWhen } = this.#slots
@@ -642,7 +642,7 @@ export class EntryStore<V> implements Home {
   }
 
   /** Adds the value in a slot to others that are to be sent. @returns false = there is no room; undefined = it goes by itself, or is gone */
-  pack (slot: number, serial: number, now: number, into: PackedValues): boolean | undefined {
+  pack (slot: number, serial: number, now: number, into: ValuePacker): boolean | undefined {
     const { address, length, freshUntil, since, tags } = this.#slots
     const at = address[slot] as number
     const keyAt = this.#keys.addressOf(slot)

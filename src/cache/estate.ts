@@ -3,7 +3,7 @@
 import type { Memory } from './arena.js'
 
 /** Takes the values of one message. */
-export interface PackedValues {
+export interface ValuePacker {
   /**
    * Adds a value whose key and bytes lie in `keys` and `values`, each from a place on.
    *
@@ -13,7 +13,7 @@ export interface PackedValues {
 }
 
 interface Store {
-  pack (slot: number, serial: number, now: number, into: PackedValues): boolean | undefined
+  pack (slot: number, serial: number, now: number, into: ValuePacker): boolean | undefined
   bequeathed (slot: number, serial: number): number
 }
 
@@ -38,7 +38,7 @@ export class Estate {
   }
 
   /** Writes the next values. @returns their places, in the order in which they were written */
-  fill (now: number, into: PackedValues): number[] {
+  fill (now: number, into: ValuePacker): number[] {
     const places: number[] = []
     const again = this.#again
     this.#again = []
@@ -58,7 +58,7 @@ export class Estate {
     return places
   }
 
-  #pack (place: number, now: number, into: PackedValues): boolean | undefined {
+  #pack (place: number, now: number, into: ValuePacker): boolean | undefined {
     return this.#store.pack(this.#slots[place] as number, this.#serials[place] as number, now, into)
   }
 

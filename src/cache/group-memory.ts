@@ -15,10 +15,10 @@ import { Entry, decodedForOne, shareable } from './entry.js'
 import { HeirLease, MovedLease } from './lease.js'
 import type { Clock } from '../clock.js'
 import type { Estate } from './estate.js'
-import type { Fates, Found } from './entry-store.js'
+import type { Fates, ValueSink } from './entry-store.js'
 import type { Codec, StaleFor } from '../interface/group.js'
 import type { Going, NodeMemory, Tenant } from './node-memory.js'
-import type { Bond, Fate, Lease, Ring } from './lease.js'
+import type { Bond, Fate, Lease, NewRing } from './lease.js'
 
 export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   clock: Clock
@@ -244,7 +244,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   /** Answers another member with a fresh value that this member owns, or owned until the ring changed, without an entry. @param isOwner - that member owns the key now @returns whether there is something that `found` takes */
-  answer (key: string, now: number, found: Found, isOwner: boolean): boolean {
+  answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
     return this.#main.answer(key, now, found, isOwner) || this.#handedOver.answer(key, now, found, isOwner) ||
       (isOwner && now < (this.#seconds.leaseOf(key)?.toldUntil ?? -Infinity) && this.#seconds.answer(key, now, found, isOwner))
   }
@@ -387,7 +387,7 @@ export class GroupMemory<V> implements Tenant {
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, undefined, this.#main.demandOf(key))
     if (!keep) return entry
     this.remove(key)
-    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) this.#store(this.#main, key, entry, now - (content.age ?? 0), this.#isDear(content.took))
+    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) this.#store(this.#main, key, entry, now - (content.age ?? 0), this.#noteIfDear(content.took))
     this.#onOwned?.(key)
     return entry
   }
@@ -539,7 +539,7 @@ export class GroupMemory<V> implements Tenant {
   // ---- changes of the ring ----
 
   /** To be called at every change of the ring, with it. What becomes of each guest, its lease says. What this member does not own any more waits for its new owner. */
-  reassign (ring: Ring): void {
+  reassign (ring: NewRing): void {
     const now = this.#clock.now()
     // of all that are under one lease and go the same way
     const fates = new Map<Lease | undefined, Map<string | undefined, Fate>>()
@@ -621,7 +621,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   /** Whether a value took so much longer to load than others do that it is worth more room. */
-  #isDear (took: number | undefined): boolean {
+  #noteIfDear (took: number | undefined): boolean {
     if (took === undefined) return false
     const isDear = took > MIN_DEAR && took > DEAR * this.#usual
     this.#loads = Math.min(this.#loads + 1, LOADS_COMPARED)

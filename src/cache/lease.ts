@@ -61,7 +61,7 @@ export class Lease {
   }
 
   /** What becomes of the values under it whose key `owner` owns now. To be called at every change of the ring. */
-  fate (owner: string | undefined, ring: Ring, now: number): Fate {
+  fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     return owner === this.peer ? this : HandedLease.to(owner, this, ring, now) ?? 'gone'
   }
 }
@@ -72,7 +72,7 @@ export class HeirLease extends Lease {
     super(owner, now + STAND_IN_TTL)
   }
 
-  override fate (owner: string | undefined, ring: Ring, now: number): Fate {
+  override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if (!this.isRunning(now)) return 'gone'
     return owner === this.peer ? this : owner === ring.self ? 'own' : 'gone'
   }
@@ -85,14 +85,14 @@ export class HeirLease extends Lease {
 const UNHEARD = LEASE / 2
 
 /** What there is with the member that owns a key since the ring changed. */
-class Contact {
+class NewOwnerContact {
   readonly #owner: string
   readonly #changedAt: number
-  readonly #ring: Ring
+  readonly #ring: NewRing
   /** Once contact has begun in time. */
   lease: Lease | undefined
 
-  constructor (owner: string, ring: Ring, now: number) {
+  constructor (owner: string, ring: NewRing, now: number) {
     this.#owner = owner
     this.#changedAt = now
     this.#ring = ring
@@ -110,13 +110,13 @@ class Contact {
  */
 export class MovedLease extends Lease {
   readonly #changedAt: number
-  readonly #contact: Contact
+  readonly #contact: NewOwnerContact
 
   /** @param owner - undefined = nobody owns them */
-  constructor (owner: string | undefined, ring: Ring, now: number) {
+  constructor (owner: string | undefined, ring: NewRing, now: number) {
     super(owner ?? NOBODY, -Infinity)
     this.#changedAt = now
-    this.#contact = new Contact(this.peer, ring, now)
+    this.#contact = new NewOwnerContact(this.peer, ring, now)
   }
 
   override get knownUntil (): number {
@@ -132,7 +132,7 @@ export class MovedLease extends Lease {
    * word: 1. B owns the key; 2. it is removed, and B cannot tell this member; 3. C owns it, and would take the old value over from here. If B has died, as one of many on a machine, the
    * others know what it has removed, and the value stays unless they tell of that.
    */
-  override fate (owner: string | undefined, ring: Ring, now: number): Fate {
+  override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if ((owner ?? NOBODY) === this.peer) return this
     const isHeard = this.isRunning(now)
     const isCurrent = isHeard || (owner !== ring.self && (this.peer === NOBODY || now - this.#changedAt <= UNHEARD))
@@ -167,7 +167,7 @@ export class Bond extends Lease {
    * Copies whose owner owns their key no more are this member's own, whoever owns the key now, as if this member had owned it for a moment: the new owner may come for them. It has
    * them from the owner before it, unless that one dies first.
    */
-  override fate (owner: string | undefined, ring: Ring, now: number): Fate {
+  override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if (owner === this.peer) return this
     if (now < this.toldUntil) return 'own'
     // the others are being asked
@@ -176,7 +176,7 @@ export class Bond extends Lease {
 }
 
 /** Who owns what, and the contact there is with them. */
-export interface Ring {
+export interface NewRing {
   readonly self: string
   /** Ids. */
   readonly members: readonly string[]
@@ -203,12 +203,12 @@ const MAX_EARLIER = 4
  * for this member, so it has finished no removal without a word; 3. the new owner, with which there is contact by then, tells this member of the next ones. Else each member would ask for all its hot keys of that owner at once.
  */
 class HandedLease extends Lease {
-  readonly #ring: Ring
-  readonly #present: Contact
+  readonly #ring: NewRing
+  readonly #present: NewOwnerContact
   #earlier: readonly Lease[]
 
   /** @param earlier - what the copies were kept under until now @returns nothing where they may be removed without a word to this member */
-  static to (owner: string | undefined, earlier: Lease, ring: Ring, now: number): Lease | undefined {
+  static to (owner: string | undefined, earlier: Lease, ring: NewRing, now: number): Lease | undefined {
     if (owner === undefined) return undefined
     const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
     const isOrphan = !earlier.isRunning(now)
@@ -221,14 +221,14 @@ class HandedLease extends Lease {
   }
 
   /** Whether copies are cut off by nothing but the loss of their owner. @param all - contacts with the members that may have removed them */
-  static #outlives (earlier: Lease, all: readonly Lease[], ring: Ring, now: number): boolean {
+  static #outlives (earlier: Lease, all: readonly Lease[], ring: NewRing, now: number): boolean {
     const isInTime = (lease: Lease): boolean => lease.peer === earlier.peer && now < lease.toldUntil
     return ring.hasLeft(earlier.peer) && all.some(isInTime) && all.every(lease => isInTime(lease) || lease.isRunning(now))
   }
 
-  private constructor (owner: string, earlier: readonly Lease[], ring: Ring, now: number) {
+  private constructor (owner: string, earlier: readonly Lease[], ring: NewRing, now: number) {
     super(owner, -Infinity)
-    this.#present = new Contact(owner, ring, now)
+    this.#present = new NewOwnerContact(owner, ring, now)
     this.#earlier = earlier
     this.#ring = ring
     if (owner !== ring.self) this.#present.isRunning(now)

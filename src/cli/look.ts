@@ -35,8 +35,8 @@ export const members: Command = {
   }
 }
 
-interface Named { name: string, peerId: string }
-interface Owned { owner: Named, successor: Named | null, cachedAt: Array<Named & { where: string }>, unknown: Named[] }
+interface NamedMember { name: string, peerId: string }
+interface Owned { owner: NamedMember, successor: NamedMember | null, cachedAt: Array<NamedMember & { where: string }>, unknown: NamedMember[] }
 
 export const owner: Command = {
   name: 'owner',

@@ -57,7 +57,7 @@ export class Admission {
   }
 
   /** See Groupcache.addPeer. @param options - `byUser`: false for what a discovery source has found */
-  async add (peer: string | Multiaddr, options: AddOptions = {}): Promise<PeerId> {
+  async add (peer: string | Multiaddr, options: AdmissionOptions = {}): Promise<PeerId> {
     const address = parseAddress(peer)
     this.#checkOpen()
     const id = this.idOf(address) === this.#init.self.toString() ? this.#init.self : await this.#admit(address, options)
@@ -130,7 +130,7 @@ export class Admission {
     return this.#init.view.members.find(({ multiaddrs }) => multiaddrs.some(isAt))?.peerId.toString()
   }
 
-  #admit (address: Multiaddr, options: AddOptions): Promise<PeerId> {
+  #admit (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
     // who brings a signal does so for itself: its abort is not to fail the others
     if (options.signal !== undefined) return this.#reach(address, options)
     const text = `${options.byUser ?? true} ${address.toString()}`
@@ -141,7 +141,7 @@ export class Admission {
     return admitted
   }
 
-  async #reach (address: Multiaddr, { signal, byUser = true }: AddOptions): Promise<PeerId> {
+  async #reach (address: Multiaddr, { signal, byUser = true }: AdmissionOptions): Promise<PeerId> {
     const { dialler, exchange, network } = this.#init
     let connection: Connection | undefined
     const removals = this.#removals
@@ -186,8 +186,8 @@ export class Admission {
     if (peerIdIn(address) === undefined && !isItsOwn) this.#init.onElsewhere?.(address, id)
   }
 
-  #addEach (peers: ReadonlyArray<string | Multiaddr>): Promise<Outcome[]> {
-    return Promise.all(peers.map(async (peer): Promise<Outcome> => {
+  #addEach (peers: ReadonlyArray<string | Multiaddr>): Promise<AdmissionOutcome[]> {
+    return Promise.all(peers.map(async (peer): Promise<AdmissionOutcome> => {
       let id: string | undefined
       let isMember = false
       try {
@@ -230,11 +230,11 @@ function withoutPeer (address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
 
-export interface AddOptions extends AbortOptions {
+export interface AdmissionOptions extends AbortOptions {
   byUser?: boolean
 }
 
-interface Outcome {
+interface AdmissionOutcome {
   id: string | undefined
   error?: Error
 }
@@ -245,7 +245,7 @@ function isOfSelf (err: unknown): boolean {
   return err instanceof Error && err.name === 'InvalidPeerIdError' && err.message.includes('dial self')
 }
 
-function throwFailures (outcomes: readonly Outcome[]): void {
+function throwFailures (outcomes: readonly AdmissionOutcome[]): void {
   const failures = outcomes.flatMap(({ error }) => error ?? [])
   if (failures.length === 0) return
   throw new AggregateError(failures, `${failures.length} of ${outcomes.length} peers could not be added: ${failures.map(messageOf).join('; ')}`)

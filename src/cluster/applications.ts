@@ -63,7 +63,7 @@ export class OtherApplications {
   }
 
   /** Whether a peer is of another application, by its own record. Such a one is never a member here, whoever names it. */
-  isOne ({ id, app }: MemberRecord): boolean {
+  noteIfOther ({ id, app }: MemberRecord): boolean {
     if (this.#own === undefined || app === undefined || app === this.#own) {
       this.#members.delete(id)
       return false

@@ -25,7 +25,7 @@ import { SharedAddresses } from './shared-addresses.js'
 import { Membership } from '../membership/membership.js'
 import type { GroupcacheComponents, Timing } from '../interface/groupcache.js'
 import type { MemberRecord } from '../membership/member-record.js'
-import type { MembershipInit } from '../membership/membership.js'
+import type { MembershipParts } from '../membership/membership.js'
 import type { NewsTopicInit } from '../peer/member-news.js'
 import type { Party } from './network-warnings.js'
 import type { HandOverLimits } from './replicator.js'
@@ -173,7 +173,7 @@ export class Cluster {
       registrar: components.registrar,
       records: () => this.#members.records(),
       beforeTelling: peer => this.core.succession.meet(peer.toString()),
-      onRecords: (peer, records) => { if (!this.#others.isOne(records[0] as MemberRecord)) this.#gossip?.learn(peer.toString(), records) },
+      onRecords: (peer, records) => { if (!this.#others.noteIfOther(records[0] as MemberRecord)) this.#gossip?.learn(peer.toString(), records) },
       network,
       log
     })
@@ -186,7 +186,7 @@ export class Cluster {
       network,
       ownAddresses: () => components.addressManager.getAddresses(),
       isOpen: () => this.peers.isOpen,
-      isOther: record => this.#others.isOne(record),
+      isOther: record => this.#others.noteIfOther(record),
       admit: (record, byUser) => { this.#admit(record, byUser) },
       expel: id => { this.#expel(id) },
       // by hand, a list of addresses says who the members are
@@ -219,7 +219,7 @@ export class Cluster {
       view,
       exchange: this.#exchange,
       mayPublish: () => this.core.succession.mayBeAnnounced,
-      isHeard: (author, news) => network.peer(author).grants('news') && !(news.id === author ? this.#others.isOne(news) : this.#others.has(author)),
+      isHeard: (author, news) => network.peer(author).grants('news') && !(news.id === author ? this.#others.noteIfOther(news) : this.#others.has(author)),
       onLie: (id, what) => { network.peer(id).offend(what) },
       onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
@@ -404,7 +404,7 @@ export class Cluster {
 
 // Gives the membership rules their network: gossipsub for news, streams for tables, connections for evidence.
 
-export interface GossipInit extends Omit<MembershipInit, 'transport' | 'log'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
+export interface GossipInit extends Omit<MembershipParts, 'transport' | 'log'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
   dialler: Dialler
   network: Network
   view: View

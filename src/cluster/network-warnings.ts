@@ -1,8 +1,7 @@
 // What is wrong with the network, in words for an operator who has the default log alone: which members, and which addresses.
 
 import { warningOf } from '../errors.js'
-
-type Emit = (message: string, options: { type: string, code: string }) => void
+import type { Emit } from '../errors.js'
 
 /** A member, and where it is tried. */
 export interface Party { readonly name: string, readonly address?: string | undefined }

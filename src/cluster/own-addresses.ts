@@ -84,10 +84,10 @@ function keepAddresses (addressManager: GroupcacheComponents['addressManager'], 
   addressManager.getAddresses = () => {
     try {
       last = getAddresses()
-      if (complaint.isOver()) log('this node\'s addresses are known again')
+      if (complaint.noteSuccess()) log('this node\'s addresses are known again')
     } catch (err) {
       // they have hardly changed since
-      if (complaint.isNew(err)) log.error('the system does not say where this node is reached, what is known stays - %e', err)
+      if (complaint.noteFailure(err)) log.error('the system does not say where this node is reached, what is known stays - %e', err)
     }
     return last
   }

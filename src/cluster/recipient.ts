@@ -58,7 +58,7 @@ const NOTHING: ReadonlySet<string> = new Set()
 export interface GroupEstate { readonly group: string, readonly format: string, readonly estate: Estate }
 
 /** What a frame brings, and what becomes of that. */
-interface Load {
+interface Shipment {
   readonly message: typeof COPY
   readonly copies: Copies
   readonly bytes: number
@@ -226,7 +226,7 @@ export class Recipient {
   }
 
   /** Without a number, nothing is kept, and the member is only asked for one. */
-  #nextLoad (isOwner: boolean): Load {
+  #nextLoad (isOwner: boolean): Shipment {
     const bond = this.#bond
     if (bond === 0) this.#told = 0
     else if (this.#awaited.length === 0 && !isOwner) {
@@ -237,7 +237,7 @@ export class Recipient {
   }
 
   /** First what a caller waits for. */
-  #loadOfKeys (bond: number, isOwner: boolean): Load {
+  #loadOfKeys (bond: number, isOwner: boolean): Shipment {
     const { groups, coherence: { takeOverCheck }, onGiven, onCopied, onReturned } = this.#init
     const { signal } = this.#giving
     const lots = isOwner ? this.#gifts : this.#copies
@@ -278,7 +278,7 @@ export class Recipient {
   }
 
   /** Of one group after the other, so that what was used last of each goes first. @returns undefined = all of it has been sent, or each value has to go with what was removed of it */
-  #loadOfEstate (bond: number): Load | undefined {
+  #loadOfEstate (bond: number): Shipment | undefined {
     const { clock, coherence: { takeOverCheck }, onBequeathed } = this.#init
     const { signal } = this.#giving
     for (let first = this.#estates.shift(); first !== undefined; first = this.#estates.shift()) {

@@ -5,7 +5,7 @@ import { Coherence } from '../coherence/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../errors.js'
 import { SERVE } from '../tracing.js'
 import { nothingFound } from '../wire/found-values.js'
-import { Answers, servedBy } from '../peer/responder.js'
+import { Answerers, servedBy } from '../peer/responder.js'
 import { Network } from '../peer/network.js'
 import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, PROBE, REMOVE, SET, SETTLE, SET_IN_FORMAT, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
 import { Keeper } from './keeper.js'
@@ -104,10 +104,10 @@ export class RingCore {
   }
 
   /** What this node does for other members, by the kind of their request. */
-  #answers (): Answers {
+  #answers (): Answerers {
     const { groups } = this.#init
     const { roster } = this
-    return new Answers(servedBy(groups, roster.view.denied, (member, group) => { roster.affirm(member, group) }))
+    return new Answerers(servedBy(groups, roster.view.denied, (member, group) => { roster.affirm(member, group) }))
       .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.serveRemove(ticket, removal, hop))
       .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
       .on(SET_IN_FORMAT, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))

@@ -14,7 +14,7 @@ const MAX_ADDRESSES = 64
 /** Failures in a row after which it is left to the sources of discovery. */
 const MAX_FAILURES = 5
 
-interface Entry {
+interface SharedAddress {
   /** Who has answered there. At most two of them: then it is known to be shared. */
   readonly answered: Set<string>
   pause: number
@@ -35,7 +35,7 @@ export interface SharedAddressesInit {
 
 export class SharedAddresses {
   readonly #init: SharedAddressesInit
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries = new Map<string, SharedAddress>()
 
   constructor (init: SharedAddressesInit) {
     this.#init = init
@@ -64,7 +64,7 @@ export class SharedAddresses {
     this.#entries.clear()
   }
 
-  #later (address: Multiaddr, entry: Entry): void {
+  #later (address: Multiaddr, entry: SharedAddress): void {
     const { clock, random, dial, isOpen } = this.#init
     if (entry.timer !== undefined) return
     const pause = entry.pause * (0.75 + random() / 2)

@@ -18,16 +18,16 @@ import type { View } from './view.js'
 import type { Logger } from '@libp2p/interface'
 
 /** What decides which keys a member owns. */
-export type Place = Pick<MemberRecord, 'name' | 'weight'>
+export type RingPlace = Pick<MemberRecord, 'name' | 'weight'>
 
 export interface SuccessionInit {
-  self: Pick<MemberRecord, 'id' | 'app'> & Place
+  self: Pick<MemberRecord, 'id' | 'app'> & RingPlace
   /** This node may have another place than its own: nobody gave it a name. */
   isFlexible: boolean
   view: Pick<View, 'has' | 'holder' | 'members' | 'hasKeepers'>
   network: Pick<Network, 'peer'>
   /** Resolves when the other members know that this node has a place. */
-  take: (place: Place) => Promise<void>
+  take: (place: RingPlace) => Promise<void>
   clock: Clock
   log: Logger
 }
@@ -52,7 +52,7 @@ export class Succession {
   readonly #init: SuccessionInit
   /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no place any more. */
   #state: 'alone' | 'waits' | 'placed' | 'leaves' = 'placed'
-  #place: Place
+  #place: RingPlace
   /** When this node began to leave. */
   #hasPlace = false
   #startedAt = Infinity
@@ -152,7 +152,7 @@ export class Succession {
   }
 
   /** A member is about to stop. @returns whether this node takes its place */
-  async succeed (from: string, place: Place): Promise<boolean> {
+  async succeed (from: string, place: RingPlace): Promise<boolean> {
     if (!this.#isFor(from, place.weight)) return false
     await this.#take(place)
     this.#look(HANDED_ON)
@@ -223,7 +223,7 @@ export class Succession {
     }, ms)
   }
 
-  async #take ({ name, weight }: Place): Promise<void> {
+  async #take ({ name, weight }: RingPlace): Promise<void> {
     this.#stopTimer()
     this.#state = 'placed'
     this.#place = { name, weight }

@@ -18,7 +18,7 @@ import type { Announcer } from './announcer.js'
 import type { TakeOverCheck } from './take-over-check.js'
 import type { Others } from '../peer/port.js'
 import type { Forgetful, Ring, Told } from './network.js'
-import type { Part, RecentRemovals, RemovalLog } from './removal-memory.js'
+import type { RemovalPart, RecentRemovals, RemovalLog } from './removal-memory.js'
 
 /** Removals that a member hears of at once, from which on it asks the others before it tells them. */
 const MANY = 100
@@ -197,7 +197,7 @@ export class Coordinator {
     return part === 'missed' || this.#init.removals.hasSince(ticket, removal => removal.group === group && concerns(removal, key, tags))
   }
 
-  #once (ticket: Ticket, work: Promise<number>, as?: Part): Promise<number> {
+  #once (ticket: Ticket, work: Promise<number>, as?: RemovalPart): Promise<number> {
     this.#tickets.add(ticket, work, as)
     return work
   }

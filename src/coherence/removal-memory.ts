@@ -253,7 +253,7 @@ const KEPT_FOR = REMOVALS_KEPT_FOR + MISSED_MARGIN
  * What this member's part in it was: it forgot; or it stored the new value, which it is not to forget on account of the
  * removal of the old one; or it heard of it from others, who had seen to it without this member.
  */
-export type Part = typeof PARTS[number]
+export type RemovalPart = typeof PARTS[number]
 const PARTS = ['removal', 'replacement', 'missed'] as const
 
 /** Removals that this member has worked on lately. */
@@ -286,7 +286,7 @@ export class Tickets {
   }
 
   /** Undefined = this member has not heard of it. */
-  part (ticket: Ticket): Part | undefined {
+  part (ticket: Ticket): RemovalPart | undefined {
     const slot = this.#seen.find(ticket)
     return slot === undefined ? undefined : PARTS[this.#part[slot] as number]
   }
@@ -301,7 +301,7 @@ export class Tickets {
   }
 
   /** @param work - if it fails, this member knows nothing of the removal any more: it may be tried again */
-  add (ticket: Ticket, work?: Promise<number>, part: Part = 'removal'): void {
+  add (ticket: Ticket, work?: Promise<number>, part: RemovalPart = 'removal'): void {
     const now = this.#clock.now()
     this.#seen.dropBefore(now - KEPT_FOR)
     const slot = this.#seen.put(ticket, now)

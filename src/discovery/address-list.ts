@@ -11,7 +11,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 export type Whose = 'own' | 'known'
 
 /** Milliseconds until an address is tried again that did not answer: each time for twice as long, up to `max`. */
-export interface Patience {
+export interface RetryPauses {
   readonly first: number
   readonly max: number
   /** Milliseconds until it is looked again after a peer that answered. Absent = whoever lists the addresses lists them again: they are looked after then alone. */
@@ -25,13 +25,13 @@ export interface AddressListInit {
   /** Why an address need not be dialled; undefined = it is to be dialled. */
   whose: (address: Multiaddr) => Whose | undefined
   dials: Concurrency
-  patience: Patience
+  patience: RetryPauses
   clock: Clock
   random: () => number
   log: Logger
 }
 
-interface Entry {
+interface ListedAddress {
   readonly address: Multiaddr
   /** The peer that answered there last time. */
   peer: PeerId | undefined
@@ -45,7 +45,7 @@ interface Entry {
 /** Each address is left alone while the peer there is a member, and rests for a while when it does not answer. */
 export class AddressList {
   readonly #init: AddressListInit
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries = new Map<string, ListedAddress>()
   readonly #stopping = new AbortController()
 
   constructor (init: AddressListInit) {
@@ -79,7 +79,7 @@ export class AddressList {
   }
 
   /** New addresses before those that failed. Both are in random order, so that members with the same list do not all dial the same address first. */
-  #due (): Entry[] {
+  #due (): ListedAddress[] {
     const now = this.#init.clock.now()
     return [...this.#entries.values()]
       .filter(entry => !entry.isUnderWay && entry.retryAt <= now && !this.#isSettled(entry))
@@ -88,11 +88,11 @@ export class AddressList {
       .map(({ entry }) => entry)
   }
 
-  #isSettled ({ address, peer }: Entry): boolean {
+  #isSettled ({ address, peer }: ListedAddress): boolean {
     return (peer !== undefined && this.#init.isSettled(peer)) || this.#init.whose(address) !== undefined
   }
 
-  async #dial (entry: Entry): Promise<void> {
+  async #dial (entry: ListedAddress): Promise<void> {
     entry.isUnderWay = true
     await this.#init.dials.run(async () => {
       // the source may have listed other addresses while this one waited for its turn
@@ -102,11 +102,11 @@ export class AddressList {
     this.#lookLater(entry)
   }
 
-  #isListed (entry: Entry): boolean {
+  #isListed (entry: ListedAddress): boolean {
     return this.#entries.get(entry.address.toString()) === entry
   }
 
-  #lookLater (entry: Entry): void {
+  #lookLater (entry: ListedAddress): void {
     const { clock, patience: { every } } = this.#init
     if (every === undefined || entry.retryAt === Infinity || !this.#isListed(entry)) return
     entry.timer = clock.setTimeout(() => {
@@ -115,13 +115,13 @@ export class AddressList {
     }, entry.failures === 0 ? every : entry.retryAt - clock.now())
   }
 
-  async #connect (entry: Entry): Promise<void> {
+  async #connect (entry: ListedAddress): Promise<void> {
     const { connect, clock, random, patience, log } = this.#init
     try {
       if (this.#isSettled(entry)) return
       entry.peer = await connect(entry.address, { signal: this.#stopping.signal })
       entry.failures = 0
-      if (entry.complaint.isOver()) log('%a answers again', entry.address)
+      if (entry.complaint.noteSuccess()) log('%a answers again', entry.address)
     } catch (err) {
       if (this.#stopping.signal.aborted) return
       const pause = backoff(++entry.failures, random, patience)
@@ -129,10 +129,10 @@ export class AddressList {
       if (isOwn(err)) {
         // a name may lead to another member next time
         if (!isName(entry.address)) entry.retryAt = Infinity
-        if (entry.complaint.isNew(err)) log('%a leads to this node itself: nobody else is found there', entry.address)
+        if (entry.complaint.noteFailure(err)) log('%a leads to this node itself: nobody else is found there', entry.address)
         return
       }
-      if (entry.complaint.isNew(err)) log('%a does not answer, and is tried again - %e', entry.address, err)
+      if (entry.complaint.noteFailure(err)) log('%a does not answer, and is tried again - %e', entry.address, err)
     }
   }
 }

@@ -58,8 +58,8 @@ export function dns (init: DnsInit): Discovery {
       ask: async ({ signal }) => {
         // a new one each time, because the system's name servers may have changed
         const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system)) : records.addresses(resolver))
-        if (failure === undefined) complaint.isOver()
-        else if (complaint.isNew(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
+        if (failure === undefined) complaint.noteSuccess()
+        else if (complaint.noteFailure(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
         return addresses
       },
       clock: known.clock,

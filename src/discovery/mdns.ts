@@ -33,7 +33,7 @@ export function mdns (init: MdnsInit = {}): Discovery {
   const interval = durationOption('mdns interval', known.interval, 10_000)
   return (context): DiscoverySource => {
     const { peerId, components } = context
-    const introductions = new Introductions(context, systemClock)
+    const introductions = new FoundPeers(context, systemClock)
     const tag = serviceTag(context.cluster)
     const name = peerId.toString()
     let module: MdnsModule | undefined
@@ -165,15 +165,15 @@ const ANSWER_INTERVAL = 1_000
 export function host (init: HostInit = {}): Discovery {
   const known = optionsObject<HostInit>('host options', init, ['interval', 'clock'])
   const interval = durationOption('host interval', known.interval, 5_000)
-  return context => new Host(context, interval, known.clock ?? systemClock)
+  return context => new HostSource(context, interval, known.clock ?? systemClock)
 }
 
-class Host implements DiscoverySource {
+class HostSource implements DiscoverySource {
   readonly #context: DiscoveryContext
   readonly #interval: number
   readonly #clock: Clock
   readonly #tag: string
-  readonly #introductions: Introductions
+  readonly #introductions: FoundPeers
   readonly #answers: Throttle
   /** Another process has asked since this node's last query. This node need not ask then: all processes hear the answers. */
   #isAsked = false
@@ -188,7 +188,7 @@ class Host implements DiscoverySource {
     this.#interval = interval
     this.#clock = clock
     this.#tag = serviceTag(context.cluster)
-    this.#introductions = new Introductions(context, clock)
+    this.#introductions = new FoundPeers(context, clock)
     this.#answers = new Throttle(clock, ANSWER_INTERVAL, () => { this.#respond() })
   }
 
@@ -317,7 +317,7 @@ const DIAL_PATIENCE = 300
 const MAX_CONNECTING = 2
 
 /** Connects to the peers that multicast DNS has found. */
-export class Introductions {
+export class FoundPeers {
   readonly #context: DiscoveryContext
   readonly #clock: Clock
   /** By peer id: peers that are being connected to, or with the timer after which they will be. At most MAX_LISTED_ADDRESSES. */

@@ -97,13 +97,13 @@ export class Polling implements DiscoverySource {
       if (addresses.length === 0) throw new Error(fault ?? 'it has no address')
       if (signal.aborted) return []
       this.#failures = 0
-      if (fault === undefined && this.#complaint.isOver()) log('%s answers again', what)
-      if (fault !== undefined && this.#complaint.isNew(fault)) log.error('%s answers with what is no address - %s', what, fault)
+      if (fault === undefined && this.#complaint.noteSuccess()) log('%s answers again', what)
+      if (fault !== undefined && this.#complaint.noteFailure(fault)) log.error('%s answers with what is no address - %s', what, fault)
       // the part that cannot be read may have named any of the addresses known so far
       this.#known = fault === undefined ? addresses : readList([...addresses, ...this.#known]).addresses
     } catch (err) {
       this.#failures++
-      if (!signal.aborted && this.#complaint.isNew(err)) log.error('%s failed, what is known stays - %e', what, err)
+      if (!signal.aborted && this.#complaint.noteFailure(err)) log.error('%s failed, what is known stays - %e', what, err)
     }
     return this.#known
   }
@@ -185,7 +185,7 @@ export class Complaint {
   #last: string | undefined
 
   /** @returns whether the log is to tell of this failure */
-  isNew (failure: unknown): boolean {
+  noteFailure (failure: unknown): boolean {
     const text = messageOf(failure)
     if (text === this.#last) return false
     this.#last = text
@@ -193,7 +193,7 @@ export class Complaint {
   }
 
   /** The work has succeeded. @returns whether it had failed before, so that the log is to tell that this is over */
-  isOver (): boolean {
+  noteSuccess (): boolean {
     const was = this.#last !== undefined
     this.#last = undefined
     return was

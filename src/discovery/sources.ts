@@ -33,7 +33,7 @@ export interface SourcesInit {
 }
 
 /** What one source has found; it outlives a restart of the node, as manual members do. */
-interface Found {
+interface Findings {
   /** Its last list, in manual mode. */
   list: readonly Multiaddr[]
   /** Ids that it connected to, in manual mode. At most MAX_MEMBERS. */
@@ -51,7 +51,7 @@ interface Running {
 
 export class Sources {
   readonly #init: SourcesInit
-  readonly #found: readonly Found[]
+  readonly #found: readonly Findings[]
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
   readonly #unreached = new Complaint()
   #running: Running[] = []
@@ -72,7 +72,7 @@ export class Sources {
     await Promise.all(discovery.map(async (make, i) => {
       const what = `discovery source ${i + 1} of ${discovery.length}`
       try {
-        const source = make(this.#contextOf(this.#found[i] as Found)) as unknown
+        const source = make(this.#contextOf(this.#found[i] as Findings)) as unknown
         if (!isSource(source)) throw new TypeError(`expected an object with start() and stop(), got ${show(source)}`)
         this.#running.push({ source, what })
         await this.#inTime(`${what} takes long to start; the node goes on`, async () => { await source.start() })
@@ -96,7 +96,7 @@ export class Sources {
     }))
   }
 
-  #contextOf (found: Found): DiscoveryContext {
+  #contextOf (found: Findings): DiscoveryContext {
     const { context, finds, clock, random } = this.#init
     const list = new AddressList({ ...finds, connect: (address, options) => finds.connect(address, options), dials: this.#dials, patience: PATIENCE, clock, random, log: context.log })
     this.#lists.push(list)
@@ -121,7 +121,7 @@ export class Sources {
     }
   }
 
-  async #connect (found: Found, peer: string | Multiaddr, { signal }: SignalOptions = {}): Promise<PeerId> {
+  async #connect (found: Findings, peer: string | Multiaddr, { signal }: SignalOptions = {}): Promise<PeerId> {
     const { connect, isManual } = this.#init.finds
     const peerId = await connect(peer, signal === undefined ? {} : { signal })
     if (isManual) {
@@ -133,12 +133,12 @@ export class Sources {
   }
 
   /** @returns undefined for a list without any address */
-  #read (found: Found, peers: unknown): readonly Multiaddr[] | undefined {
+  #read (found: Findings, peers: unknown): readonly Multiaddr[] | undefined {
     const { log } = this.#init.context
     const { addresses, fault } = readList(peers)
     const complaint = fault ?? (addresses.length === 0 ? 'it is empty' : undefined)
-    if (complaint === undefined) found.badList.isOver()
-    else if (found.badList.isNew(complaint)) log.error('a list of addresses is not as it should be, what is known stays: %s', complaint)
+    if (complaint === undefined) found.badList.noteSuccess()
+    else if (found.badList.noteFailure(complaint)) log.error('a list of addresses is not as it should be, what is known stays: %s', complaint)
     if (addresses.length === 0) return undefined
     // the part that cannot be read may have named any of the peers known so far
     return fault === undefined ? addresses : readList([...addresses, ...found.list]).addresses
@@ -159,9 +159,9 @@ export class Sources {
       const keep = new Set(this.#found.flatMap(({ peers }) => [...peers]))
       try {
         await finds.replace(this.#found.flatMap(({ list }) => list), keep)
-        if (this.#unreached.isOver()) log('all listed peers are reached')
+        if (this.#unreached.noteSuccess()) log('all listed peers are reached')
       } catch (err) {
-        if (this.#running.length > 0 && this.#unreached.isNew(err)) log.error('not all listed peers are reached, they are tried again - %e', err)
+        if (this.#running.length > 0 && this.#unreached.noteFailure(err)) log.error('not all listed peers are reached, they are tried again - %e', err)
       }
     }
   }

@@ -54,12 +54,12 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
 }
 
 /** What may be served again, and of whom. */
-interface Estate {
+interface Inheritance {
   readonly lives: readonly EndedLife[]
   readonly removed: Removed
 }
 
-const NOTHING: Estate = { lives: [], removed: new Removed([]) }
+const NOTHING: Inheritance = { lives: [], removed: new Removed([]) }
 /** Milliseconds between two looks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
@@ -70,7 +70,7 @@ export class KeptValues {
   /** When this process began: by {@link Clock.now}, and by clocks that later ones read. */
   #since = { now: 0, moment: { time: 0, uptime: 0 } }
   /** Undefined = the folder cannot be used. */
-  #estate: Promise<Estate> | undefined
+  #estate: Promise<Inheritance> | undefined
   readonly #reading = new Set<Promise<void>>()
   readonly #company: Company
   #isOver = false
@@ -198,7 +198,7 @@ export class KeptValues {
   }
 
   /** Finds out what may be taken up. Whoever else has left a mark may be about to come, too. Never rejects. */
-  async #judge (): Promise<Estate> {
+  async #judge (): Promise<Inheritance> {
     const { clock } = this.#init
     const end = clock.now() + FOLDER_PATIENCE
     const testaments = new Map<string, EndedLife>()

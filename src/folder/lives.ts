@@ -150,11 +150,11 @@ export function nameOfLife ({ id, began }: Life): string {
 }
 
 /** A removal, who knew of it, and how many milliseconds before that one's end. */
-type Known = Announced & { readonly by: EndedLife, readonly ago: number }
+type KnownRemoval = Announced & { readonly by: EndedLife, readonly ago: number }
 
 /** What was removed, as far as those knew that have stopped. */
 export class Removed {
-  readonly #byName = new Map<string, Array<Known>>()
+  readonly #byName = new Map<string, Array<KnownRemoval>>()
 
   constructor (ended: readonly EndedLife[]) {
     for (const life of ended) {
@@ -164,7 +164,7 @@ export class Removed {
     }
   }
 
-  #add (name: string, announced: Known): void {
+  #add (name: string, announced: KnownRemoval): void {
     const known = this.#byName.get(name)
     if (known === undefined) this.#byName.set(name, [announced])
     else known.push(announced)
@@ -172,7 +172,7 @@ export class Removed {
 
   /** @param life - of the process that had the value @param heard - removals that it had heard of: its value came after them */
   has (group: string, { key, tags }: { key: string, tags: readonly string[] }, life: EndedLife, heard: ReadonlySet<Ticket>): boolean {
-    const isSuch = (known: Known): boolean => !heard.has(known.ticket) && concerns(known.removal, key, tags) && mayHaveMissed(life, known)
+    const isSuch = (known: KnownRemoval): boolean => !heard.has(known.ticket) && concerns(known.removal, key, tags) && mayHaveMissed(life, known)
     return this.#byName.size > 0 && namesOfValue(group, key, tags).some(name => this.#byName.get(name)?.some(isSuch) === true)
   }
 }
@@ -181,7 +181,7 @@ export class Removed {
  * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it: 1. a firewall refuses between the two, and the only
  * member that reaches both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
  */
-function mayHaveMissed (life: EndedLife, { by, ago }: Known): boolean {
+function mayHaveMissed (life: EndedLife, { by, ago }: KnownRemoval): boolean {
   if (by.ended >= life.ended || life.others.includes(by.id) || lostBefore(life, by) !== undefined) return true
   const unmet = unmetSince(life, by)
   // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may be days old

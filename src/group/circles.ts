@@ -24,7 +24,7 @@ export interface Load {
 const QUIET_LOADS = 20
 
 /** Says of a group whether its loads are to be known to what they do. */
-export class Watch {
+export class CircleWatch {
   #left = QUIET_LOADS
 
   get isOn (): boolean {

@@ -64,7 +64,7 @@ export class Encoder<V> {
    *
    * @param format - undefined where its member does not say it
    */
-  isOwnFormat (format: string | undefined, bytes: Uint8Array): boolean {
+  acceptFormat (format: string | undefined, bytes: Uint8Array): boolean {
     const { codec } = this.#settings
     if (codec instanceof AnyCodec) {
       const isTaken = codec.takes(format ?? DEFAULT_FORMAT)
@@ -79,7 +79,7 @@ export class Encoder<V> {
 
   /** Whether another member's value can be stored here. Where nobody has named the format, it is tried. */
   isReadable (format: string | undefined, bytes: Uint8Array): boolean {
-    if (!this.isOwnFormat(format, bytes)) return false
+    if (!this.acceptFormat(format, bytes)) return false
     if ((format !== undefined && format !== '') || this.#settings.codec instanceof AnyCodec) return true
     try {
       this.#settings.codec.decode(new Uint8Array(bytes))

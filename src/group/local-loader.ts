@@ -9,7 +9,7 @@ import { LoadError, messageOf, show } from '../errors.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { outsideButTraced } from '../outside.js'
 import { LOAD, traced } from '../tracing.js'
-import { Watch, beginLoad, endLoad, runIn } from './circles.js'
+import { CircleWatch, beginLoad, endLoad, runIn } from './circles.js'
 import { warnOfForgottenReturn } from './forgotten-return.js'
 import { LoadQueue, Waiting } from './load-queue.js'
 import { Context, ContextOfMany, LoadRun } from './load-run.js'
@@ -96,7 +96,7 @@ export class LocalLoader<V> {
   /** Of a loader for many keys: calls of it. */
   readonly #calls: LoadQueue<void>
   readonly #breather: Breather
-  readonly #watch = new Watch()
+  readonly #watch = new CircleWatch()
   /** Takes in more keys: its call has not begun. */
   #gathering: Gathering | undefined
   #gatherings = 0

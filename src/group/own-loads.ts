@@ -386,7 +386,7 @@ export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers
 // some 8 KiB: the stack of an error keeps what the frames were about until somebody reads it. So one whose time is over goes
 // at the group's next load, whatever key that is of.
 
-interface Failure {
+interface RememberedFailure {
   error: Error
   until: number
 }
@@ -396,7 +396,7 @@ export class Failures {
   /** Milliseconds. */
   readonly #ttl: number
   /** The oldest one first, whose time is over first. */
-  readonly #failures = new Map<string, Failure>()
+  readonly #failures = new Map<string, RememberedFailure>()
 
   /** @param ttl - milliseconds for which one is remembered; 0 = none is */
   constructor (clock: Clock, ttl: number) {

@@ -109,7 +109,7 @@ export class Source {
     const now = this.#init.clock.now()
     // it is there, and says that it has nothing
     if (isAnswer(error)) {
-      this.#isWell(now)
+      this.#noteWell(now)
       return
     }
     const { failures: before = 0, since = now } = this.#troubles.get(key) ?? {}
@@ -131,11 +131,11 @@ export class Source {
     if (this.#row === undefined && this.#troubles.size === 0 && this.#second.since === -Infinity) return
     this.#troubles.delete(key)
     this.#wanted.delete(key)
-    this.#isWell(this.#init.clock.now())
+    this.#noteWell(this.#init.clock.now())
   }
 
   /** It has brought a value, or said that there is none. */
-  #isWell (now: number): void {
+  #noteWell (now: number): void {
     if (this.#isDown(now)) this.#troubles.clear()
     this.#row = undefined
     this.#second.since = this.#second.nextAt = -Infinity

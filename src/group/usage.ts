@@ -148,7 +148,7 @@ export class Waits {
   onWait: ((ms: number, times: number) => void) | undefined
 
   /** A caller begins to wait. @returns whether it is to be timed */
-  isDue (now: number): boolean {
+  countAndSample (now: number): boolean {
     this.#begun++
     if (now >= this.#windowEnd) {
       this.#step = Math.max(1, Math.round(this.#begun / TIMED))

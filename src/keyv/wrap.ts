@@ -20,13 +20,13 @@ export interface WrapOptions {
   refreshThreshold?: number | undefined
 }
 
-interface Found { readonly value: unknown, readonly expires?: number | null | undefined }
+interface FoundEntry { readonly value: unknown, readonly expires?: number | null | undefined }
 
 /** Callers that come after `until`, of `performance.now()`, do not wait for it: it may hang. */
-interface Making { readonly value: Promise<unknown>, readonly until: number }
+interface SharedCall { readonly value: Promise<unknown>, readonly until: number }
 
 /** What callers of this process are making, or wait for. */
-const making = new WeakMap<object, Map<string, Making>>()
+const making = new WeakMap<object, Map<string, SharedCall>>()
 
 /**
  * The value of a key; where there is none, what `make` returns: it runs in one process of the cluster, and the others wait for it. When it fails, the next
@@ -42,17 +42,17 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 
   /** A cache that cannot be read is an empty one: Keyv tells its listeners why. */
-  const look = async (): Promise<Found | undefined> => await keyv.getRaw(key).catch(() => undefined) as Found | undefined
+  const look = async (): Promise<FoundEntry | undefined> => await keyv.getRaw(key).catch(() => undefined) as FoundEntry | undefined
 
   /** Without a cluster it is made all the same. */
   const begin = async (): Promise<Begun | undefined> => await store.begin(key).catch(() => undefined)
 
   /** Whether a value is as it was: what was made of the same data is not kept where it was removed meanwhile. */
-  async function isThere (old?: Found): Promise<boolean> {
+  async function isThere (old?: FoundEntry): Promise<boolean> {
     return old === undefined || Number(old.expires) <= Date.now() || (await look())?.expires === old.expires
   }
 
-  async function makeInTurn (old?: Found): Promise<T> {
+  async function makeInTurn (old?: FoundEntry): Promise<T> {
     const turn = await group.claim(name).catch(() => undefined)
     try {
       const found = await look()
@@ -71,8 +71,8 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
     }
   }
 
-  async function makeOnce (old?: Found): Promise<T> {
-    const here = making.get(group) ?? new Map<string, Making>()
+  async function makeOnce (old?: FoundEntry): Promise<T> {
+    const here = making.get(group) ?? new Map<string, SharedCall>()
     making.set(group, here)
     const underWay = here.get(name)
     if (underWay !== undefined && performance.now() < underWay.until) return await underWay.value as T

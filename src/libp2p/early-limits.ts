@@ -11,7 +11,7 @@ import { lapsed } from './lapsed.js'
 import type { MessageStream, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 
 /** What is relied on of `@libp2p/utils` 7, beside the public interface. */
-interface Known {
+interface KnownStream {
   onData: (data: Bytes) => void
   send: (data: Bytes) => boolean
   /** What has come, and was not read. */
@@ -32,7 +32,7 @@ export interface NegotiationLimits {
  * handles the protocol there is none, and for as long as there is none libp2p keeps what comes.
  */
 export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }: NegotiationLimits): void {
-  const known = stream as unknown as Partial<Known>
+  const known = stream as unknown as Partial<KnownStream>
   if (!isKnown(known)) {
     lapsed('@libp2p/utils', 'a peer that does not come to the choice of a protocol can hold up this process')
     return
@@ -76,7 +76,7 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
   mayPass(known.readBuffer)
 }
 
-function isKnown (stream: Partial<Known>): stream is Known {
+function isKnown (stream: Partial<KnownStream>): stream is KnownStream {
   return typeof stream.onData === 'function' && typeof stream.send === 'function' && typeof stream.readBuffer?.byteLength === 'number' && typeof stream.readBuffer[Symbol.iterator] === 'function'
 }
 
@@ -200,7 +200,7 @@ export function limitUpgrades (upgrader: Upgrader): void {
 // ---- in a handshake: all that somebody may send who has not proved who it is ----
 
 /** What is relied on of `@libp2p/utils` 7, beside the public interface. */
-interface Receiver { onData: (data: Uint8Array) => void }
+interface DataReceiver { onData: (data: Uint8Array) => void }
 
 export interface HandshakeLimit {
   /** To be called when the handshake is over. */
@@ -210,7 +210,7 @@ export interface HandshakeLimit {
 }
 
 export function limitHandshake (connection: MultiaddrConnection): HandshakeLimit {
-  const receiver = connection as Partial<Receiver>
+  const receiver = connection as Partial<DataReceiver>
   const { onData } = receiver
   // what is not counted may have been anything
   if (typeof onData !== 'function') {

@@ -105,7 +105,7 @@ export class GossipLinks {
 }
 
 /** What is relied on of `@libp2p/gossipsub` 17, beside the public interface. */
-interface Known {
+interface KnownGossipsub {
   score: {
     /** Told of what is not signed as it says, for the score of who sent it. There is no event for that. */
     rejectInvalidMessage: (id: string, topic: string) => void
@@ -121,7 +121,7 @@ export interface ForgeriesInit {
 
 /** @returns what ends it */
 export function watchForgeries ({ pubsub, topic, onForgery }: ForgeriesInit): () => void {
-  const { score } = pubsub as Partial<Known>
+  const { score } = pubsub as Partial<KnownGossipsub>
   const reject = score?.rejectInvalidMessage
   if (score === undefined || typeof reject !== 'function') {
     lapsed('@libp2p/gossipsub', 'members that pass on forged news are not cut off')

@@ -5,13 +5,13 @@ import { createPrivateKey, createPublicKey, diffieHellman, generateKeyPairSync, 
 import type { ICryptoInterface, KeyPair, NoiseComponents } from '@libp2p/noise'
 import type { KeyObject } from 'node:crypto'
 
-type Bytes = Parameters<ICryptoInterface['generateX25519SharedKey']>[0]
+type KeyBytes = Parameters<ICryptoInterface['generateX25519SharedKey']>[0]
 
 export type HandshakeKeys = Pick<ICryptoInterface, 'generateX25519KeyPair' | 'generateX25519SharedKey' | 'getHKDF'>
 
 /** @param fallback - for keys that were not made here */
 export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
-  const made = new WeakMap<Bytes, KeyObject>()
+  const made = new WeakMap<KeyBytes, KeyObject>()
   return {
     generateX25519KeyPair (): KeyPair {
       const key = newKey()

@@ -14,7 +14,7 @@ import type { MulticastDNS } from 'multicast-dns'
 import type { Socket } from 'node:dgram'
 
 /** What is relied on of `multicast-dns` 7, beside its documented interface. */
-interface Known { update: () => void }
+interface KnownMdns { update: () => void }
 
 /** RFC 6762 §11. */
 const MOST_HOPS = 255
@@ -35,7 +35,7 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
     })
   })
   socket.unref()
-  const known = mdns as Partial<Known>
+  const known = mdns as Partial<KnownMdns>
   const { update } = known
   // the first one sets a timer for the others
   const [onListening] = socket.listeners('listening')

@@ -14,7 +14,7 @@ import { trafficOf } from './traffic-meters.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
 
-type Bytes = Uint8Array | Uint8ArrayList
+type BytesOrList = Uint8Array | Uint8ArrayList
 
 /** What is relied on of `@libp2p/utils` 7: all layers are such. */
 interface Layer {
@@ -25,8 +25,8 @@ interface Layer {
   readBuffer: { byteLength: number }
   writableNeedsDrain: boolean
   sendingData: boolean
-  onData: (data: Bytes) => void
-  send: (data: Bytes) => boolean
+  onData: (data: BytesOrList) => void
+  send: (data: BytesOrList) => boolean
   abort: (err: Error) => void
   listenerCount: (type: string) => number
 }
@@ -37,15 +37,15 @@ interface Tcp extends Layer { socket: Pick<Socket, 'writableLength' | 'listenerC
 /** Of `@libp2p/noise` 17. */
 interface Noise extends Layer {
   stream: Layer
-  handshake: { encrypt: (plain: Bytes) => Bytes }
+  handshake: { encrypt: (plain: BytesOrList) => BytesOrList }
   /** Noise's own brings lists, and has no `isBetween`; see noise.ts for ours. */
-  decoder: { decode: (data: Uint8Array) => Iterable<Bytes>, isBetween?: boolean }
-  decrypt: (message: Bytes) => Uint8ArrayList
+  decoder: { decode: (data: Uint8Array) => Iterable<BytesOrList>, isBetween?: boolean }
+  decrypt: (message: BytesOrList) => Uint8ArrayList
   metrics?: { encryptedPackets: { increment: () => void } } | undefined
 }
 
 /** Of `@libp2p/yamux` 8. */
-interface YamuxStream extends Layer {
+interface StreamLayer extends Layer {
   streamId: number
   state: number
   sendWindowCapacity: number
@@ -59,13 +59,13 @@ interface YamuxStream extends Layer {
 interface Muxer {
   status: string
   maConn: Noise
-  streams: YamuxStream[]
+  streams: StreamLayer[]
   decoder: { buffer: { byteLength: number } }
-  send: (frame: Bytes) => boolean
-  onData: (data: Bytes) => void
+  send: (frame: BytesOrList) => boolean
+  onData: (data: BytesOrList) => void
   abort: (err: Error) => void
   /** Makes one that either end opens. */
-  _newStream: (...args: unknown[]) => YamuxStream
+  _newStream: (...args: unknown[]) => StreamLayer
 }
 
 /** Of a data frame without flags: 0 · 0 · 0 · 0 · stream u32 · length u32. */
@@ -80,12 +80,12 @@ const MIN_PARTS_BYTES = 1_100
 const EFFECT = 'small requests cost up to a third more'
 
 /** What is said of a message, as far as our listeners look. */
-export interface Message { readonly data: Bytes }
+export interface StreamMessage { readonly data: BytesOrList }
 
 /** By stream: of connections on which there is a short way. */
 const ways = new WeakMap<object, ShortWay>()
 /** By stream: who hears its messages, and needs no event for that. */
-const listeners = new WeakMap<object, (message: Message) => void>()
+const listeners = new WeakMap<object, (message: StreamMessage) => void>()
 
 /** @returns whether messages on this connection may take the short way: only over TCP, with Noise and Yamux */
 export function shortenWay (connection: Connection): boolean {
@@ -109,7 +109,7 @@ function isCounted (tcp: Partial<Tcp>): boolean {
 /** Has what is sent on this stream take the short way where it can. To be called when its protocol is chosen. */
 export function sendShortly (stream: Stream): void {
   const way = ways.get(stream)
-  const known = stream as unknown as YamuxStream
+  const known = stream as unknown as StreamLayer
   const traffic = trafficOf(stream)
   if ((way === undefined && traffic === undefined) || Object.hasOwn(known, 'dispatchEvent')) return
   const { send } = known
@@ -121,15 +121,15 @@ export function sendShortly (stream: Stream): void {
 
 /** Whether Noise has encrypted all that the stream was given: the caller may write over those bytes. False on a connection without a short way. */
 export function hasCopiedAll (stream: Stream): boolean {
-  return ways.get(stream)?.hasCopiedAll(stream as unknown as YamuxStream) === true
+  return ways.get(stream)?.hasCopiedAll(stream as unknown as StreamLayer) === true
 }
 
 /** As `addEventListener('message')`, for a stream that has no other such listener. What comes the short way is told without an event. */
-export function listenShortly (stream: Stream, listener: (message: Message) => void): void {
+export function listenShortly (stream: Stream, listener: (message: StreamMessage) => void): void {
   const traffic = trafficOf(stream)
   const hear = traffic === undefined
     ? listener
-    : (message: Message): void => {
+    : (message: StreamMessage): void => {
         traffic.received += message.data.byteLength
         listener(message)
       }
@@ -148,7 +148,7 @@ function isLayer (layer: Partial<Layer> | undefined): boolean {
     typeof layer.writeStatus === 'string' && typeof layer.readStatus === 'string' && typeof layer.remoteWriteStatus === 'string' && typeof layer.onData === 'function' && typeof layer.listenerCount === 'function'
 }
 
-function isKnownStream (stream: Partial<YamuxStream>): boolean {
+function isKnownStream (stream: Partial<StreamLayer>): boolean {
   return isLayer(stream) && typeof stream.streamId === 'number' && typeof stream.state === 'number' && typeof stream.sendWindowCapacity === 'number' && typeof stream.recvWindow === 'number' && typeof stream.recvWindowCapacity === 'number' &&
     typeof stream.maxMessageSize === 'number' && typeof stream.sendWindowUpdate === 'function' && typeof stream.onMuxerNeedsDrain === 'function'
 }
@@ -198,7 +198,7 @@ class ShortWay {
     return this.#isOpen
   }
 
-  #add (stream: YamuxStream): void {
+  #add (stream: StreamLayer): void {
     if (isKnownStream(stream)) {
       ways.set(stream, this)
       return
@@ -210,7 +210,7 @@ class ShortWay {
   // ---- from a stream to the socket ----
 
   /** Sends frame after frame while nothing waits, and the rest by `usualWay`. @returns whether more may be sent, as the stream itself would */
-  send (stream: YamuxStream, data: Bytes, usualWay: YamuxStream['send']): boolean {
+  send (stream: StreamLayer, data: BytesOrList, usualWay: StreamLayer['send']): boolean {
     const most = Math.min(MAX_FRAME_BYTES, stream.maxMessageSize)
     if (data.byteLength <= most) return this.#sendFrame(stream, data) ?? usualWay.call(stream, data)
     const rest = new Uint8ArrayList(data)
@@ -224,7 +224,7 @@ class ShortWay {
   }
 
   /** @returns whether the socket has room for more; undefined = nothing was done: this has to take the usual way */
-  #sendFrame (stream: YamuxStream, data: Bytes): boolean | undefined {
+  #sendFrame (stream: StreamLayer, data: BytesOrList): boolean | undefined {
     // an earlier frame of this stream may be among them
     this.#small.flush()
     const length = data.byteLength
@@ -245,12 +245,12 @@ class ShortWay {
     return false
   }
 
-  hasCopiedAll (stream: YamuxStream): boolean {
+  hasCopiedAll (stream: StreamLayer): boolean {
     return this.#isOpen && isWritable(stream) && isWritable(this.#noise)
   }
 
   /** A data frame of Yamux in a message of Noise, with its length. */
-  #sealed (streamId: number, data: Bytes): Uint8Array {
+  #sealed (streamId: number, data: BytesOrList): Uint8Array {
     const { byteLength } = data
     const isJoined = byteLength < MIN_PARTS_BYTES
     const plain = Buffer.allocUnsafe(HEADER_BYTES + (isJoined ? byteLength : 0))
@@ -349,7 +349,7 @@ class SmallFrames {
   }
 
   /** @returns whether more may be sent, as the multiplexer would */
-  send (frame: Bytes): boolean {
+  send (frame: BytesOrList): boolean {
     // a multiplexer that closes says goodbye, and its connection ends before the tick does
     if (this.#bytes + frame.byteLength > MAX_SMALL_BYTES || this.#muxer.status !== 'open' || !isWritable(this.#muxer.maConn)) {
       this.flush()
@@ -391,7 +391,7 @@ function isOneMessage (bytes: Uint8Array, { decoder }: Noise): boolean {
   return decoder.isBetween === true && bytes.length > 2 && bytes.length === 2 + ((bytes[0] as number) << 8 | (bytes[1] as number))
 }
 
-function join (data: Bytes, to: Uint8Array, at: number): void {
+function join (data: BytesOrList, to: Uint8Array, at: number): void {
   if (data instanceof Uint8Array) {
     to.set(data, at)
     return

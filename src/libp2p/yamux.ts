@@ -16,10 +16,10 @@ import type { NegotiationLimits } from './early-limits.js'
 import type { Connection, Stream } from '@libp2p/interface'
 
 /** What is relied on of `libp2p` 3, `@libp2p/yamux` 8 and `@libp2p/utils` 7, beside the public interface. */
-interface Known {
-  maConn: Writer
+interface KnownConnection {
+  maConn: BufferedWriter
   muxer: {
-    maConn: Writer
+    maConn: BufferedWriter
     /** Absent = Yamux's own. */
     streamOptions?: { maxStreamWindowSize?: number } | undefined
     send: (bytes: Uint8Array | object) => boolean
@@ -36,7 +36,7 @@ interface Known {
 }
 
 /** Aborts by itself when more waits to be written. */
-interface Writer { maxWriteBufferLength?: number, socket?: { destroy?: () => void } }
+interface BufferedWriter { maxWriteBufferLength?: number, socket?: { destroy?: () => void } }
 
 const HEADER_BYTES = 12
 const LENGTH_AT = 8
@@ -57,7 +57,7 @@ export interface Limits extends NegotiationLimits {
 
 /** @returns whether this is a connection that it knows */
 export function limitConnection (connection: Connection, { isNew, spend, isHandled, onExcess }: Limits): boolean {
-  const known = connection as unknown as Partial<Known>
+  const known = connection as unknown as Partial<KnownConnection>
   if (!isKnown(known)) {
     if (connection.multiplexer === '/yamux/1.0.0') lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
     return false
@@ -76,7 +76,7 @@ export function limitConnection (connection: Connection, { isNew, spend, isHandl
   return true
 }
 
-function limitFrames (muxer: Known['muxer'], onExcess: (err: ProtocolViolationError) => void): void {
+function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolViolationError) => void): void {
   const { decoder, streamOptions } = muxer
   const most = streamOptions?.maxStreamWindowSize ?? USUAL_WINDOW
   const onData = muxer.onData.bind(muxer)
@@ -99,7 +99,7 @@ function limitFrames (muxer: Known['muxer'], onExcess: (err: ProtocolViolationEr
 }
 
 /** What is thrown ends the connection. */
-function limitCalls (muxer: Known['muxer'], spend: Limits['spend']): void {
+function limitCalls (muxer: KnownConnection['muxer'], spend: Limits['spend']): void {
   const handlePing = muxer.handlePing.bind(muxer)
   muxer.handlePing = header => {
     spend('muxerPings')
@@ -113,7 +113,7 @@ function limitCalls (muxer: Known['muxer'], spend: Limits['spend']): void {
 }
 
 /** What is said about the window of a stream does not matter any more when the connection has closed. */
-function forgiveUpdates (muxer: Known['muxer']): void {
+function forgiveUpdates (muxer: KnownConnection['muxer']): void {
   const send = muxer.send.bind(muxer)
   muxer.send = bytes => {
     try {
@@ -126,7 +126,7 @@ function forgiveUpdates (muxer: Known['muxer']): void {
   }
 }
 
-function limitStreams (muxer: Known['muxer'], isNew: boolean, limits: NegotiationLimits): void {
+function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: NegotiationLimits): void {
   const newStream = muxer._newStream.bind(muxer)
   muxer._newStream = (...args) => {
     const stream = newStream(...args)
@@ -138,7 +138,7 @@ function limitStreams (muxer: Known['muxer'], isNew: boolean, limits: Negotiatio
   if (isNew) for (const stream of muxer.streams) limitNegotiation(stream, limits)
 }
 
-function isKnown (connection: Partial<Known>): connection is Known {
+function isKnown (connection: Partial<KnownConnection>): connection is KnownConnection {
   const { maConn, muxer } = connection
   return maConn !== undefined && typeof muxer?.maConn === 'object' && typeof muxer.send === 'function' && typeof muxer.onData === 'function' && typeof muxer.handlePing === 'function' && typeof muxer.incomingStream === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) &&
     typeof muxer.decoder?.buffer?.byteLength === 'number' && typeof muxer.decoder.buffer.subarray === 'function'

@@ -48,7 +48,7 @@ export interface ConnectorInit {
 }
 
 /** How much a way of connecting leaves to the rest of the machine. */
-interface Patience {
+interface ConnectPace {
   readonly places: Concurrency
   /** Members that are being connected to in this way, or wait for their turn: each once, however often it comes and goes. */
   readonly members: Set<string>
@@ -62,8 +62,8 @@ interface Patience {
 
 export class Connector {
   readonly #init: ConnectorInit
-  readonly #atLeisure: Patience
-  readonly #atOnce: Patience
+  readonly #atLeisure: ConnectPace
+  readonly #atOnce: ConnectPace
   #isRunning = true
 
   constructor (init: ConnectorInit) {
@@ -90,7 +90,7 @@ export class Connector {
   }
 
   /** The one way to connect: until the member is connected, whichever side dials, or given up. */
-  async #keepAt (id: string, { places, members, rest, pause, endsRefused }: Patience, delay?: () => number): Promise<void> {
+  async #keepAt (id: string, { places, members, rest, pause, endsRefused }: ConnectPace, delay?: () => number): Promise<void> {
     const { transport, clock, timers, onDead, onUnreachable } = this.#init
     if (members.has(id)) return
     members.add(id)

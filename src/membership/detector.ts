@@ -72,7 +72,7 @@ export class Detector {
     if (isHeard) {
       this.#excusedSince.delete(id)
       onAnswer(id)
-    } else if (this.awake.wasLate(due) || this.#isExcused(id)) {
+    } else if (this.awake.wasLate(due) || this.#excuse(id)) {
       // its answer may be waiting to be read, after a stall or behind handshakes
       this.health.worse()
     } else {
@@ -81,7 +81,7 @@ export class Detector {
   }
 
   /** A process that is behind with its handshakes cannot tell who is silent. If it gave members up, all would have to connect and catch up once more. */
-  #isExcused (id: string): boolean {
+  #excuse (id: string): boolean {
     const { clock, transport } = this.#init
     if (transport.isCrowded?.() !== true) {
       this.#excusedSince.clear()

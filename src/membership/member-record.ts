@@ -97,7 +97,7 @@ export function sameList (a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((item, i) => item === b[i])
 }
 
-interface Row {
+interface TableRow {
   record: MemberRecord
   /** See {@link MemberTable.saidOf}. */
   said: number
@@ -109,7 +109,7 @@ interface Row {
 
 /** All members a node knows of, by peer id. Merging is idempotent, and the order does not matter. */
 export class MemberTable {
-  readonly #rows = new Map<string, Row>()
+  readonly #rows = new Map<string, TableRow>()
   #presentCount = 0
 
   get (id: string): MemberRecord | undefined {

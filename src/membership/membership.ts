@@ -23,7 +23,7 @@ const MAX_GROUPS_PAUSE = 30_000
 const MAX_TOLD_DIRECTLY = 8
 
 export class Membership {
-  readonly #init: MembershipInit
+  readonly #init: MembershipParts
   readonly #table = new MemberTable()
   readonly #timers: Timers
   readonly #detector: Detector
@@ -41,7 +41,7 @@ export class Membership {
   #groupsPause = GROUPS_PAUSE
   #toldGroupsAt = 0
 
-  constructor (init: MembershipInit) {
+  constructor (init: MembershipParts) {
     const { clock, random, transport, timing, log = () => {}, onLie = () => {} } = init
     this.#init = init
     this.#self = init.self
@@ -323,7 +323,7 @@ export class Membership {
 }
 
 /** What the rules are given: all that is not a rule. */
-export interface MembershipInit {
+export interface MembershipParts {
   self: MemberRecord
   clock: Clock
   /** From 0 to 1, as Math.random. */

@@ -62,12 +62,12 @@ export class Reach {
     const first = await hearers.next()
     if (first.done === true) return first.value
     await hearers.return('unknown')
-    this.isApart(id, first.value)
+    this.noteApart(id, first.value)
     return 'heard'
   }
 
   /** A connection to a member could not be made, and `via` reaches it. */
-  isApart (id: string, via: string): void {
+  noteApart (id: string, via: string): void {
     const { transport, onApart } = this.#init
     if (transport.isConnected(id)) return
     this.lead(id, via)

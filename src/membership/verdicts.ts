@@ -83,7 +83,7 @@ export class Verdicts {
     // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one wakes an hour later; 3. its table names the other one as alive
     if (isOwnWord && isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
     const known = table.get(record.id)
-    if (known !== undefined && supersedes(record, known) && !this.#restless.mayChange(known, record, clock.now())) {
+    if (known !== undefined && supersedes(record, known) && !this.#restless.admitChange(known, record, clock.now())) {
       this.refuse(record.id, record, 'it comes back, or changes its place on the ring, too often')
       return false
     }
@@ -114,7 +114,7 @@ export class Verdicts {
   #complete (known: MemberRecord, record: MemberRecord): void {
     const { table, clock, onChange } = this.#init
     const complete = describedBy(record, known)
-    if (complete === known || record.incarnation !== known.incarnation || !isPresent(known) || !this.#restless.mayChange(known, complete, clock.now())) return
+    if (complete === known || record.incarnation !== known.incarnation || !isPresent(known) || !this.#restless.admitChange(known, complete, clock.now())) return
     table.complete(complete)
     onChange({ kind: 'update', member: complete })
   }
@@ -169,7 +169,7 @@ export class Verdicts {
   #mayAccuse (accuser: string, news: MemberRecord): boolean {
     const { presentCount } = this.#init.table
     if (!this.#isMember(accuser)) this.refuse(accuser, news, 'it is no member')
-    else if (this.#accusers.mayAccuse(accuser, presentCount)) return true
+    else if (this.#accusers.admitAccusation(accuser, presentCount)) return true
     else this.refuse(accuser, news, `more than ${maxAccusations(presentCount)} accusations`)
     return false
   }
@@ -272,7 +272,7 @@ export class Restless {
    * @param known - what is known of it so far
    * @param now - {@link Clock.now}
    */
-  mayChange (known: MemberRecord, record: MemberRecord, now: number): boolean {
+  admitChange (known: MemberRecord, record: MemberRecord, now: number): boolean {
     const isOther = !isPresent(known) || (known.weight !== record.weight && record.weight > 0) || known.name !== record.name || describedBy(record, known) !== known
     if (!isPresent(record) || !isOther) return true
     let changes = this.#changes.get(record.id)
@@ -366,7 +366,7 @@ export class Accusers {
   }
 
   /** Counts an accusation by a member. @param size - number of members @returns whether it is to be heard */
-  mayAccuse (accuser: string, size: number): boolean {
+  admitAccusation (accuser: string, size: number): boolean {
     return ++this.#window(accuser, true).accusations <= maxAccusations(size)
   }
 

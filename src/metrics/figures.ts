@@ -43,7 +43,7 @@ export interface NodeFiguresInit {
   onGroups?: (groups: readonly GroupFigures[]) => void
 }
 
-type Note = Omit<PastFigures, 'ago'> & { readonly at: number }
+type FiguresNote = Omit<PastFigures, 'ago'> & { readonly at: number }
 
 export class NodeFigures {
   /** What groups notice of gets. */
@@ -61,7 +61,7 @@ export class NodeFigures {
   readonly #init: NodeFiguresInit
   readonly #startedAt: number
   /** The oldest first. */
-  readonly #notes: Note[] = []
+  readonly #notes: FiguresNote[] = []
   #noted = 0
   readonly day = new Day()
   #noting: Timer | undefined

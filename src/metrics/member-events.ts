@@ -16,8 +16,8 @@ const PLACED_WITHIN = 90_000
 /** Milliseconds that a member's replacement may be there before its death is known here. */
 const NOTICED_WITHIN = 15_000
 
-interface Known { readonly name: string, readonly id: string, readonly at: number }
-interface Dead extends Known { readonly place: string, readonly hadKeys: boolean }
+interface NotedMember { readonly name: string, readonly id: string, readonly at: number }
+interface Dead extends NotedMember { readonly place: string, readonly hadKeys: boolean }
 /** `at` is when it joined, or took its place. */
 interface Newcomer { readonly at: number, readonly hasPlace: boolean }
 
@@ -30,7 +30,7 @@ export class MemberEvents {
   readonly #clock: Clock
   #startedAt: number
   /** The latest first. */
-  readonly #events: Array<Known & Pick<MemberEvent, 'kind'>> = []
+  readonly #events: Array<NotedMember & Pick<MemberEvent, 'kind'>> = []
   /** Members that died and were not replaced, by name, the first to die first. */
   readonly #dead = new Map<string, Dead>()
   /** Members that joined with weight 0 and have not yet replaced a member that had keys, by id. */
@@ -137,7 +137,7 @@ export class MemberEvents {
 
   tell (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
     const now = this.#clock.now()
-    const told = ({ name, id, at }: Known): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
+    const told = ({ name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
     return { events: this.#events.map(event => ({ kind: event.kind, ...told(event) })), missing: this.#missing().map(told) }
   }
 }

@@ -6,7 +6,7 @@ import { hostAndPort } from '../peer/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
 import { show, warningOf } from '../errors.js'
 import type { Replaced } from './member-events.js'
-import type { Served } from './recent.js'
+import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { GroupcacheLog } from '../interface/groupcache.js'
@@ -24,7 +24,7 @@ interface OperatorLogInit {
   emitWarning?: (message: string, options: { type: string, code: string }) => void
 }
 
-interface Trouble {
+interface LoggedTrouble {
   readonly since: number
   /** When it was in trouble last. */
   seen: number
@@ -33,8 +33,8 @@ interface Trouble {
 
 export class OperatorLog {
   readonly #init: OperatorLogInit
-  readonly #failing = new Map<string, Trouble>()
-  readonly #small = new Map<string, Trouble>()
+  readonly #failing = new Map<string, LoggedTrouble>()
+  readonly #small = new Map<string, LoggedTrouble>()
 
   constructor (init: OperatorLogInit) {
     this.#init = init
@@ -55,7 +55,7 @@ export class OperatorLog {
   }
 
   /** To be told every few seconds. */
-  groups (groups: ReadonlyArray<GroupFigures & Partial<Served>>): void {
+  groups (groups: ReadonlyArray<GroupFigures & Partial<RecentlyServed>>): void {
     const now = this.#init.clock.now()
     for (const group of groups) {
       this.#loader(group, now)
@@ -95,7 +95,7 @@ export class OperatorLog {
     }
   }
 
-  #memory (group: GroupFigures & Partial<Served>, now: number): void {
+  #memory (group: GroupFigures & Partial<RecentlyServed>, now: number): void {
     const { name, maxBytes, recentAgain, recentGets, recentServed = 0, recentMs } = group
     const before = this.#small.get(name)
     if (isTooSmall({ recentAgain, recentGets: Math.max(recentGets, recentServed) }, before !== undefined)) {

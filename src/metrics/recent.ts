@@ -9,14 +9,14 @@ const NOTES = 15
 const AGAIN = { least: 50, part: 0.2 }
 
 type Counts = Pick<GroupFigures, 'gets' | 'loads' | 'failedGets' | 'evictions' | 'loadedAgain'> & Partial<Pick<GroupFigures, 'serverGets'>>
-type Note = Required<Counts> & { readonly at: number }
+type CountsNote = Required<Counts> & { readonly at: number }
 
 /** Gets of other members, which are all that a store has. Only this process knows the figure: the page adds up the gets of all members. */
-export interface Served { readonly recentServed: number }
+export interface RecentlyServed { readonly recentServed: number }
 
 export class Recent {
   /** The oldest first. */
-  readonly #notes: Note[]
+  readonly #notes: CountsNote[]
 
   /** @param at - when the group began to count */
   constructor (at: number) {
@@ -30,8 +30,8 @@ export class Recent {
   }
 
   /** What failed counts no more than it does in the last seconds, for after an outage it is over; what is loaded again counts as it does then where it is much. */
-  until (now: number, counts: Counts): RecentCounts & Served {
-    const before = this.#notes[0] as Note
+  until (now: number, counts: Counts): RecentCounts & RecentlyServed {
+    const before = this.#notes[0] as CountsNote
     const since = (name: keyof Counts): number => Math.max(0, (counts[name] ?? 0) - before[name])
     const latest = this.#notes.at(-2) ?? before
     const ms = Math.max(1, now - before.at)

@@ -9,7 +9,7 @@ import type { CacheControl } from './lifetimes.js'
 export type { CacheControl } from './lifetimes.js'
 
 /** A page, the answer of a route handler, or of a fetch. Its other fields depend on its kind. */
-export interface Value {
+export interface NextValue {
   readonly kind: string
   readonly headers?: Readonly<Record<string, unknown>> | undefined
   /** Of a fetch. */
@@ -38,9 +38,9 @@ export interface SetContext {
   readonly revalidate?: number | false | undefined
 }
 
-export interface Found {
+export interface FoundPage {
   readonly lastModified: number
-  readonly value: Value | null
+  readonly value: NextValue | null
   readonly cacheControl?: CacheControl | undefined
 }
 
@@ -64,29 +64,29 @@ const YEAR = 31_536_000
 const RENDERING = 500
 const FETCHING = 150
 
-interface Entry extends Stamped, Found {}
+interface PageEntry extends Stamped, FoundPage {}
 
 /** When the values were made that Next.js has from here: where a page cannot be made anew, Next.js sets the previous one once more. */
-const shown = new WeakMap<Value, number>()
+const shown = new WeakMap<NextValue, number>()
 
-export interface CacheHandler {
-  get (key: string, context?: GetContext): Promise<Found | null>
-  set (key: string, value: Value | null, context?: SetContext): Promise<void>
+export interface NextCacheHandler {
+  get (key: string, context?: GetContext): Promise<FoundPage | null>
+  set (key: string, value: NextValue | null, context?: SetContext): Promise<void>
   revalidateTag (tags: string | readonly string[], durations?: { expire?: number | undefined }): Promise<void>
   resetRequestCache (): void
 }
 
-export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerContext) => CacheHandler {
-  return class GroupcacheHandler implements CacheHandler {
+export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerContext) => NextCacheHandler {
+  return class GroupcacheHandler implements NextCacheHandler {
     readonly #folder: string | undefined
 
     constructor ({ serverDistDir }: HandlerContext = {}) {
       this.#folder = serverDistDir
     }
 
-    async get (key: string, context: GetContext = {}): Promise<Found | null> {
+    async get (key: string, context: GetContext = {}): Promise<FoundPage | null> {
       const site = current()
-      const onDisk = async (): Promise<Entry | undefined> => {
+      const onDisk = async (): Promise<PageEntry | undefined> => {
         const found = this.#folder === undefined ? undefined : await builtPage(this.#folder, key, context)
         // a page that was made anew since then may be lost with its process: what is older than it should be is not shown again
         return found === undefined || isOver(found, found.cacheControl?.revalidate) ? undefined : { ...found, madeAt: found.lastModified }
@@ -96,8 +96,8 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       await revalidations.caughtUp()
       const isFetch = context.kind === 'FETCH'
       const id = await this.#id(key, isFetch)
-      const isGood = (entry: Entry): boolean => !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isOver(entry, entry.cacheControl?.expire)
-      const entry = await entries.get<Entry>(id, isGood, isFetch ? { sort: `fetch ${folderOf(context.fetchUrl ?? '')}`, patience: FETCHING } : { sort: `page ${folderOf(key)}`, patience: RENDERING, otherwise: onDisk })
+      const isGood = (entry: PageEntry): boolean => !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isOver(entry, entry.cacheControl?.expire)
+      const entry = await entries.get<PageEntry>(id, isGood, isFetch ? { sort: `fetch ${folderOf(context.fetchUrl ?? '')}`, patience: FETCHING } : { sort: `page ${folderOf(key)}`, patience: RENDERING, otherwise: onDisk })
       if (entry === undefined) return null
       const lifetime = isFetch ? context.revalidate || entry.value?.revalidate : entry.cacheControl?.revalidate
       const tags = tagsOf(entry, context)
@@ -112,7 +112,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       return copyOf(answer)
     }
 
-    async set (key: string, value: Value | null, { fetchCache = false, cacheControl, revalidate }: SetContext = {}): Promise<void> {
+    async set (key: string, value: NextValue | null, { fetchCache = false, cacheControl, revalidate }: SetContext = {}): Promise<void> {
       const control = cacheControl ?? (revalidate === undefined || fetchCache ? undefined : { revalidate })
       const expire = control?.expire ?? YEAR
       await current()?.entries.set(await this.#id(key, fetchCache), { value, lastModified: Date.now(), cacheControl: control }, {
@@ -142,25 +142,25 @@ function folderOf (path: string): string {
   return isOfRoute === undefined ? path.slice(0, path.lastIndexOf('/')) : route
 }
 
-function tagsOf ({ value }: Pick<Found, 'value'>, { kind, tags = [], softTags = [] }: GetContext = {}): readonly string[] {
+function tagsOf ({ value }: Pick<FoundPage, 'value'>, { kind, tags = [], softTags = [] }: GetContext = {}): readonly string[] {
   if (kind === 'FETCH') return [...tags, ...softTags]
   const header = value?.headers?.[TAGS_HEADER]
   return typeof header === 'string' ? header.split(',') : []
 }
 
 /** @param seconds - `false` = it has no end */
-function isOver ({ lastModified }: Found, seconds: number | false | undefined): boolean {
+function isOver ({ lastModified }: FoundPage, seconds: number | false | undefined): boolean {
   return typeof seconds === 'number' && lastModified + seconds * SECOND < Date.now()
 }
 
 /** Next.js shows what is older than its lifetime once more, and makes it anew. */
-function asOld (found: Entry, lifetime: CacheControl['revalidate']): Entry {
+function asOld (found: PageEntry, lifetime: CacheControl['revalidate']): PageEntry {
   if (found.value?.kind === 'FETCH') return { ...found, lastModified: Date.now() - (Number(lifetime) + 1) * SECOND }
   return { ...found, lastModified: Math.min(found.lastModified, Date.now() - 2 * SECOND), cacheControl: { ...found.cacheControl, revalidate: 1 } }
 }
 
 /** For Next.js, whose clock does not follow the system's when that is set. All requests share what is in the cache, and Next.js changes headers. */
-function copyOf ({ lastModified, value, cacheControl, madeAt }: Entry): Found {
+function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
   const copy = value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
   if (copy !== null) shown.set(copy, madeAt)
   return { cacheControl, lastModified: lastModified + performance.timeOrigin + performance.now() - Date.now(), value: copy }
@@ -195,7 +195,7 @@ function buildId (serverDistDir: string): Promise<string> {
 }
 
 /** A page or the answer of a route handler as it was built, if it was. */
-async function builtPage (serverDistDir: string, key: string, context: GetContext): Promise<Found | undefined> {
+async function builtPage (serverDistDir: string, key: string, context: GetContext): Promise<FoundPage | undefined> {
   const folder = FOLDERS[context.kind ?? '']
   if (folder === undefined) return undefined
   // Next.js 16.5 puts the route's hash before the path: /route-cache/APP_PAGE/…/$/path. Its files are in a folder of that name or, mostly, where older versions have them
@@ -204,7 +204,7 @@ async function builtPage (serverDistDir: string, key: string, context: GetContex
   return found === undefined || found.cacheControl !== undefined ? found : { ...found, cacheControl: await builtLifetime(serverDistDir, path) }
 }
 
-async function pageIn (root: string, path: string, key: string, { kind = '', isFallback = false, isRoutePPREnabled = false }: GetContext): Promise<Found | undefined> {
+async function pageIn (root: string, path: string, key: string, { kind = '', isFallback = false, isRoutePPREnabled = false }: GetContext): Promise<FoundPage | undefined> {
   const file = join(root, path)
   if (!file.startsWith(root + sep)) return undefined
   const metaText = await read(`${file}.meta`)
@@ -219,7 +219,7 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
   const body = await read(main)
   if (body === undefined) return undefined
   const lastModified = meta?.routeCacheLastModified ?? (await stat(main)).mtimeMs
-  const found = (value: object): Found => ({ lastModified, cacheControl: meta?.cacheControl, value: { kind, headers: headers as never, status, ...value } as never })
+  const found = (value: object): FoundPage => ({ lastModified, cacheControl: meta?.cacheControl, value: { kind, headers: headers as never, status, ...value } as never })
 
   if (kind === 'APP_ROUTE') return found({ body })
   if (kind === 'PAGES') {

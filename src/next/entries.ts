@@ -40,7 +40,7 @@ export interface Stamped {
   readonly took?: number | undefined
 }
 
-export interface Search<E> {
+export interface LookupOptions<E> {
   /** Entries of one sort take about as long. */
   readonly sort: string
   /** Milliseconds to wait for an entry that another process is making, while no other one of its sort is known. */
@@ -53,7 +53,7 @@ export interface Search<E> {
   readonly otherwise?: (() => Promise<E | undefined>) | undefined
 }
 
-export interface Making {
+export interface StoreOptions {
   /** Milliseconds. */
   readonly ttl?: number | undefined
   readonly tags?: readonly string[] | undefined
@@ -64,12 +64,12 @@ export interface Making {
 }
 
 /** `since`: of `performance.now()`. `asked`: {@link Clock.now}, when `get` was asked for it last. `vain`: the name of a claim that came to nothing. */
-interface Begun { readonly at: number, readonly since: number, readonly asked: number, readonly sort?: string, readonly claim?: Claim<unknown>, readonly timer?: Timer, readonly vain?: string }
+interface BegunEntry { readonly at: number, readonly since: number, readonly asked: number, readonly sort?: string, readonly claim?: Claim<unknown>, readonly timer?: Timer, readonly vain?: string }
 
 export class Entries {
   readonly #group: Group<unknown>
   readonly #revalidations: Pick<Revalidations, 'now' | 'madeAt'>
-  readonly #begun = new LRUCache<string, Begun>({ max: MAX_BEGUN, ttl: BEGUN })
+  readonly #begun = new LRUCache<string, BegunEntry>({ max: MAX_BEGUN, ttl: BEGUN })
   /** Milliseconds, by sort. */
   readonly #took = new LRUCache<string, number>({ max: MAX_SORTS })
 
@@ -79,7 +79,7 @@ export class Entries {
   }
 
   /** Whoever gets nothing is expected to make the entry and `set` it. */
-  async get<E extends Stamped> (key: string, isGood: (entry: E) => boolean, search: Search<E>): Promise<E | undefined> {
+  async get<E extends Stamped> (key: string, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
     const { sort, otherwise } = search
     try {
       let known = await this.#read<E>(key)
@@ -103,7 +103,7 @@ export class Entries {
     }
   }
 
-  async set (key: string, entry: object, { ttl, tags = [], since, madeAt }: Making = {}): Promise<void> {
+  async set (key: string, entry: object, { ttl, tags = [], since, madeAt }: StoreOptions = {}): Promise<void> {
     const begun = this.#take(key)
     const took = begun === undefined ? undefined : Math.round(systemClock.now() - begun.asked)
     if (begun?.sort !== undefined && took !== undefined) this.#took.set(begun.sort, took)
@@ -140,7 +140,7 @@ export class Entries {
     return isFirst
   }
 
-  #patience ({ sort, patience }: Pick<Search<unknown>, 'sort' | 'patience'>): number {
+  #patience ({ sort, patience }: Pick<LookupOptions<unknown>, 'sort' | 'patience'>): number {
     return Math.min(MAX_PATIENCE, Math.max(patience, LONGER * (this.#took.get(sort) ?? 0)))
   }
 
@@ -160,7 +160,7 @@ export class Entries {
   }
 
   /** @param madeAt - of the entry that is no good any more: each has its own claim, so that nobody waits for what was made before */
-  async #begin<E> (key: string, madeAt: number, isGood: (entry: E) => boolean, search: Search<E>): Promise<E | undefined> {
+  async #begin<E> (key: string, madeAt: number, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
     // this process makes it, maybe for this very caller
     if (search.isTold !== true && this.#begun.get(key)?.claim !== undefined) return undefined
     const name = `made ${madeAt} ${key}`
@@ -191,13 +191,13 @@ export class Entries {
   }
 
   /** @param madeAt - of the entry that is replaced. Whatever was begun before that has ended; what was begun since then may still be set */
-  #note (key: string, madeAt: number, what: Omit<Begun, 'at' | 'since' | 'asked'>): void {
+  #note (key: string, madeAt: number, what: Omit<BegunEntry, 'at' | 'since' | 'asked'>): void {
     const before = this.#begun.get(key)
     const { at, since } = before !== undefined && before.at > madeAt ? before : { at: this.#revalidations.now(), since: performance.now() }
     this.#begun.set(key, { at, since, asked: systemClock.now(), ...what })
   }
 
-  #take (key: string): Begun | undefined {
+  #take (key: string): BegunEntry | undefined {
     const begun = this.#begun.get(key)
     this.#begun.delete(key)
     if (begun?.timer !== undefined) systemClock.clearTimeout(begun.timer)
@@ -226,7 +226,7 @@ export class BuildSite {
   readonly #made = new LRUCache<string, Stamped>({ maxSize: MAX_FETCHED_BYTES, sizeCalculation: entry => serialize(entry).byteLength })
   readonly revalidations = { isExpired: () => false, isStale: () => false, caughtUp: async () => {}, revalidate: async () => {}, lend () {} }
   readonly entries = {
-    get: async <E extends Stamped> (key: string, isGood: (entry: E) => boolean, { otherwise }: Search<E>): Promise<E | undefined> => {
+    get: async <E extends Stamped> (key: string, isGood: (entry: E) => boolean, { otherwise }: LookupOptions<E>): Promise<E | undefined> => {
       const made = this.#made.get(key) as E | undefined
       return made !== undefined && isGood(made) ? made : await otherwise?.()
     },
@@ -262,23 +262,23 @@ const PAUSE = 50
 const TRIES = 200
 
 /** In milliseconds since 1970. What was made up to `expired` is gone. What was made up to `stale` is served while it is made anew, and gone from `until` on. */
-interface Times { readonly expired: number, readonly stale: number, readonly until: number }
+interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
 
-interface Noted extends Times { readonly noted: number }
+interface Noted extends TagTimes { readonly noted: number }
 
 /** JSON has no Infinity. */
-type Told = readonly [tag: string, expired: number, stale: number, until: number | null]
+type TagNote = readonly [tag: string, expired: number, stale: number, until: number | null]
 
-interface Answer { readonly by: string, readonly now: number, readonly told: readonly Told[], readonly forgotten: number }
+interface TagAnswer { readonly by: string, readonly now: number, readonly told: readonly TagNote[], readonly forgotten: number }
 
 /** What a member is told, or asked for: all that it has noted since a time of its own clock. `by` wants to be asked in return. */
-type Question = { readonly tell: readonly Told[] } | { readonly since: number, readonly by?: string | undefined }
+type TagQuestion = { readonly tell: readonly TagNote[] } | { readonly since: number, readonly by?: string | undefined }
 
-const NEVER: Times = { expired: 0, stale: 0, until: Infinity }
+const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
 
 export class Revalidations {
   readonly #cache: Groupcache
-  readonly #group: GroupHandle<Answer>
+  readonly #group: GroupHandle<TagAnswer>
   /** In the order in which they were noted. */
   readonly #tags = new Map<string, Noted>()
   /** Tags that were revalidated before are known no more, so that all that is older counts as expired. */
@@ -297,14 +297,14 @@ export class Revalidations {
   constructor (cache: Groupcache) {
     this.#cache = cache
     // a key is a question, and a member answers it by its loader
-    this.#group = cache.group<Answer>('next revalidations', {
+    this.#group = cache.group<TagAnswer>('next revalidations', {
       hot: false,
       loadLocallyOnLoadError: false,
       load: (key, { setTtl }) => {
         setTtl(0)
-        return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as Question)
+        return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as TagQuestion)
       }
-    }) as GroupHandle<Answer>
+    }) as GroupHandle<TagAnswer>
     cache.addEventListener('ring:change', () => { void this.#learnOrWarn() })
     cache.addEventListener('member:join', ({ detail }) => { if (!detail.self) void this.#learnOrWarn([detail], cache.peerId.toString()) })
   }
@@ -352,7 +352,7 @@ export class Revalidations {
 
   async #revalidate (tags: readonly string[], durations?: { expire?: number | undefined }): Promise<void> {
     const now = this.now()
-    const tell = tags.map((tag): Told => {
+    const tell = tags.map((tag): TagNote => {
       if (durations === undefined) return [tag, now, 0, null]
       return [tag, 0, now, durations.expire === undefined ? null : Date.now() + durations.expire * 1_000]
     })
@@ -393,12 +393,12 @@ export class Revalidations {
     return tags.some(tag => this.#timesOf(tag).stale >= madeAt)
   }
 
-  #timesOf (tag: string): Times {
+  #timesOf (tag: string): TagTimes {
     const times = this.#tags.get(tag) ?? NEVER
     return times.until > Date.now() ? times : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
   }
 
-  #note (told: readonly Told[]): void {
+  #note (told: readonly TagNote[]): void {
     const noted = Date.now()
     for (const [tag, expired, stale, until] of told) {
       this.#heard = { since: performance.now(), latest: Math.max(this.#heard.latest, expired, stale) }
@@ -416,9 +416,9 @@ export class Revalidations {
     }
   }
 
-  #answer (question: Question): Answer {
+  #answer (question: TagQuestion): TagAnswer {
     const now = Date.now()
-    const told: Told[] = []
+    const told: TagNote[] = []
     if ('by' in question) void this.#learnOrWarn(this.#others().filter(member => member.peerId.toString() === question.by))
     if ('tell' in question) this.#note(question.tell)
     else for (const [tag, { expired, stale, until, noted }] of this.#tags) if (noted >= question.since) told.push([tag, expired, stale, until === Infinity ? null : until])
@@ -430,7 +430,7 @@ export class Revalidations {
   }
 
   /** @returns nothing when the member has gone, or runs no Next.js */
-  async #ask (member: Member, question: Question): Promise<Answer | undefined> {
+  async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
     const id = member.peerId.toString()
     const deadline = performance.now() + PATIENCE
     let failure: unknown
@@ -452,7 +452,7 @@ export class Revalidations {
     return undefined
   }
 
-  async #askOnce (member: Member, question: Question): Promise<Answer | undefined> {
+  async #askOnce (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
     const text = JSON.stringify(question)
     const nonce = randomUUID()
     const loaded = await this.#group.loadAt(member, `${nonce} ${text}`, ANSWER)

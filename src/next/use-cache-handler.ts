@@ -10,7 +10,7 @@ const YEAR = 31_536_000
 const PATIENCE = 5_000
 
 /** `timestamp` is of the system's clock. */
-interface Entry extends Omit<UseCacheEntry, 'value'>, Stamped { readonly bytes: Uint8Array }
+interface FunctionEntry extends Omit<UseCacheEntry, 'value'>, Stamped { readonly bytes: Uint8Array }
 
 export interface UseCacheHandler {
   get (key: string, softTags?: readonly string[]): Promise<UseCacheEntry | undefined>
@@ -45,8 +45,8 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       if (site === undefined) return undefined
       const { entries, revalidations } = site
       await revalidations.caughtUp()
-      const isGood = ({ tags, madeAt, timestamp, expire }: Entry): boolean => !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
-      const found = await entries.get<Entry>(`use ${key}`, isGood, { sort: `use ${key}`, patience: PATIENCE, isTold: true, storing: storing.get(key) })
+      const isGood = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean => !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
+      const found = await entries.get<FunctionEntry>(`use ${key}`, isGood, { sort: `use ${key}`, patience: PATIENCE, isTold: true, storing: storing.get(key) })
       if (found === undefined) return undefined
       const { madeAt, bytes, took, timestamp, ...entry } = found
       const tags = [...entry.tags, ...softTags]

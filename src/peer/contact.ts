@@ -109,7 +109,7 @@ export interface WatchInit {
   onLook: () => void
 }
 
-export class Watch {
+export class SilenceWatch {
   readonly #init: WatchInit
   /** Between two looks. */
   readonly #interval: number
@@ -177,7 +177,7 @@ const SILENCE_LOOK = 500
 const LONG_SILENCE = 4_000
 
 export interface SilenceInit extends Pick<WatchInit, 'clock' | 'open' | 'ping'> {
-  watch: Pick<Watch, 'quietSince'>
+  watch: Pick<SilenceWatch, 'quietSince'>
   /** Told when the peer is silent, and again when it has been for long. */
   onSilence: () => void
 }

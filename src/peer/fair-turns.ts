@@ -7,7 +7,7 @@ import { nextRound as inNextRound, rightAfter } from '../clock.js'
 import { listenShortly } from '../libp2p/short-cut.js'
 import { FrameReader } from '../wire/frame-reader.js'
 import type { Clock } from '../clock.js'
-import type { Arrivals } from '../wire/rooms.js'
+import type { IncomingValues } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
 
 /** Milliseconds of a turn at the least, and of one while nobody else asks: then it only has to leave time for the rest of the process. */
@@ -166,7 +166,7 @@ export interface InletInit {
   /** What the peer has used of the pass, on all its streams. */
   share: Share
   /** For large values. */
-  arrivals?: Arrivals | undefined
+  arrivals?: IncomingValues | undefined
   /** Something came. */
   onMessage: () => void
   /** Gets each frame without its length, as a view that is valid during the call. @returns what is left of it @throws ProtocolViolationError */

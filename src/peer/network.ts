@@ -30,8 +30,8 @@ import type { Lease } from '../cache/lease.js'
 import type { Ask, Value } from '../wire/ask.js'
 import type { Message, Probed, RateName } from '../wire/messages.js'
 import type { Minor } from '../wire/frames.js'
-import type { Answers } from './responder.js'
-import type { Requester, Answer } from './requester.js'
+import type { Answerers } from './responder.js'
+import type { Requester, OrFailure } from './requester.js'
 import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
@@ -246,7 +246,7 @@ export class Network implements Others {
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings {
   dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect'> & Partial<Pick<Dialler, 'isCrowded'>>
-  answers: Answers
+  answers: Answerers
   /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
   onPeer: (id: string) => Promise<void>
   /** Whose turn it is: of all that is asked of this node, on whatever protocol. */
@@ -331,7 +331,7 @@ export class Peer implements Other {
       if (message.mayBeLarge?.(question) === true) this.#checkLarge()
       return evenIfGivenUp === true ? this.#link.reach() : this.#link.requester()
     }
-    const read = (answer: Answer<A>): A => {
+    const read = (answer: OrFailure<A>): A => {
       if (!(answer instanceof RemoteFailure)) return answer
       const { group = '', key = '' } = message.subject?.(question) ?? {}
       throw answer.toError(group, key, this.peerId)

@@ -8,7 +8,7 @@ import { FrameReader } from '../wire/frame-reader.js'
 import { FrameType, failedFrame, idOf, typeOf, readBare, readFailure, readValue, minorOf } from '../wire/frames.js'
 import { PING, readFrame, writeFrame } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
-import { Contact, Silence, Watch } from './contact.js'
+import { Contact, Silence, SilenceWatch } from './contact.js'
 import { Outbox } from './outbox.js'
 import { RemoteFailure } from '../wire/remote-failure.js'
 import { RPC, begin, finish } from '../tracing.js'
@@ -62,7 +62,7 @@ export class Requester {
   #usual = 0
   #lastPing: OpenRequest | undefined
   #closedWith: Error | undefined
-  readonly #watch: Watch
+  readonly #watch: SilenceWatch
   readonly #silence: Silence | undefined
 
   constructor ({ stream, peer, clock, timeout, observer, rooms, onClose, onSilence }: RequesterInit) {
@@ -76,7 +76,7 @@ export class Requester {
     const open = (): number => this.#open.size
     // its rejection is that of the stream, which the others are told as well
     const ping = (): void => { this.call(PING, undefined).catch(() => {}) }
-    this.#watch = new Watch({
+    this.#watch = new SilenceWatch({
       clock,
       timeout,
       contact: this.#contact,
@@ -164,7 +164,7 @@ export class Requester {
   }
 
   /** Asks for anything else. @throws UnsupportedProtocolError when the peer does not understand that */
-  call<Q, A> (message: Message<Q, A>, question: Q): Promise<Answer<A>> {
+  call<Q, A> (message: Message<Q, A>, question: Q): Promise<OrFailure<A>> {
     let known: typeof message | undefined = message
     while (known !== undefined && known.minor > this.minor) known = known.instead as typeof message | undefined
     if (known === undefined) return Promise.reject(new UnsupportedProtocolError(`the peer speaks protocol 1.${this.minor}, which has no request called ${message.name}`))
@@ -365,7 +365,7 @@ export class ValueRequest implements OpenRequest {
 
 // A request that was sent and is not answered yet.
 /** What was asked for, or why there is none. */
-export type Answer<T> = T | RemoteFailure
+export type OrFailure<T> = T | RemoteFailure
 
 export interface OpenRequest {
   readonly kind: string
@@ -392,16 +392,16 @@ export interface OpenRequest {
 class Call<Q, A> implements OpenRequest {
   id = 0
   sentAt = 0
-  readonly answer: Promise<Answer<A>>
+  readonly answer: Promise<OrFailure<A>>
   readonly reject: (err: Error) => void
   readonly #message: Message<Q, A>
   readonly #question: Q
-  readonly #resolve: (answer: Answer<A>) => void
+  readonly #resolve: (answer: OrFailure<A>) => void
 
   constructor (message: Message<Q, A>, question: Q) {
     this.#message = message
     this.#question = question
-    const { promise, resolve, reject } = Promise.withResolvers<Answer<A>>()
+    const { promise, resolve, reject } = Promise.withResolvers<OrFailure<A>>()
     this.answer = promise
     this.#resolve = resolve
     this.reject = reject

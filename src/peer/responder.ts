@@ -30,7 +30,7 @@ export interface ResponderInit {
   peer: string
   /** What it has under way on all its streams. */
   account: Account
-  answers: Answers
+  answers: Answerers
   clock: Clock
   /** GETs wait until it resolves, and all else does not, but see {@link Message.early}; when it rejects the stream is aborted. Absent = at once. */
   ready?: Promise<void>
@@ -53,7 +53,7 @@ export class Responder {
   /** {@link Clock.now}. */
   readonly openedAt: number
   readonly #stream: Stream
-  readonly #answers: Answers
+  readonly #answers: Answerers
   readonly #clock: Clock
   readonly #account: Account
   readonly #outbox: Outbox
@@ -230,7 +230,7 @@ export class Replies {
 
   /** @param lane - undefined = it is not counted @param write - what came of it; may throw, having written nothing */
   answer<T> (lane: Lane | undefined, id: number, bytes: number, work: () => T | Promise<T>, write: (result: T) => void): void {
-    if (lane !== undefined && this.isRefused(lane, id, bytes)) return
+    if (lane !== undefined && this.refuseIfFull(lane, id, bytes)) return
     try {
       const result = work()
       if (result instanceof Promise) this.answerLater(lane, id, bytes, result, write)
@@ -252,7 +252,7 @@ export class Replies {
   }
 
   /** Whether there is no room for a request. @throws ProtocolViolationError when there were too many of these */
-  isRefused (lane: Lane, id: number, bytes: number): boolean {
+  refuseIfFull (lane: Lane, id: number, bytes: number): boolean {
     const refusal = lane.refusal(bytes)
     if (refusal === undefined) return false
     if (lane.isOwn) this.#account.spend('refusals', 1 + Math.floor(bytes / REFUSED_BYTES))
@@ -285,7 +285,7 @@ export interface ServedGetsInit {
   /** The peer id of the other end. */
   peer: string
   account: Account
-  answers: Answers
+  answers: Answerers
   clock: Clock
   turns: FairTurns
   outbox: Pick<Outbox, 'frames'>
@@ -295,7 +295,7 @@ export interface ServedGetsInit {
 }
 
 /** What is asked of several keys alike. */
-export interface Question { readonly ask: Ask, readonly group: string, readonly trace: Carrier | undefined }
+export interface SharedQuestion { readonly ask: Ask, readonly group: string, readonly trace: Carrier | undefined }
 
 /** The GETs of one stream: what is in memory is answered without a promise, the rest when it is there, unless nobody wants it any more. */
 export class ServedGets {
@@ -322,7 +322,7 @@ export class ServedGets {
   }
 
   /** Answers for one key after the other. @param id - of the first @returns what is left when the turn is over */
-  answer (id: number, keys: readonly string[], question: Question): Rest | undefined {
+  answer (id: number, keys: readonly string[], question: SharedQuestion): Rest | undefined {
     const { turns } = this.#init
     let next = 0
     const goOn = (): boolean => {
@@ -345,11 +345,11 @@ export class ServedGets {
     if (outbox.frames.drop(id)) replies.fail(id, reason())
   }
 
-  #get (id: number, key: string, question: Question): void {
+  #get (id: number, key: string, question: SharedQuestion): void {
     if (this.#callers.size > 0 && this.#callers.has(id)) throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
     const { account, replies, turns } = this.#init
     const caller = new Caller()
-    if (account.requests.open > 0 && replies.isRefused(account.requests, id, key.length)) return
+    if (account.requests.open > 0 && replies.refuseIfFull(account.requests, id, key.length)) return
     const reason = account.leftOut.size === 0 ? undefined : account.whyNotToLoad(question.group)
     if (reason !== undefined) caller.abort(new OverloadedError(reason))
     try {
@@ -365,11 +365,11 @@ export class ServedGets {
     }
   }
 
-  #ask (key: string, { ask, group, trace }: Question, caller: Caller): ReturnType<Answers['get']> {
+  #ask (key: string, { ask, group, trace }: SharedQuestion, caller: Caller): ReturnType<Answerers['get']> {
     return this.#init.answers.get(this.#init.peer, group, key, ask, caller, trace)
   }
 
-  async #askWhenReady (key: string, question: Question, caller: Caller): Promise<Value | undefined> {
+  async #askWhenReady (key: string, question: SharedQuestion, caller: Caller): Promise<Value | undefined> {
     await new Promise<void>(resolve => { this.#early.push(resolve) })
     if (this.#isClosed || caller.reason !== undefined) throw caller.reason ?? new AbortError('the stream was closed')
     return toKeep(this.#ask(key, question, caller))
@@ -465,7 +465,7 @@ export function servedBy (groups: ReadonlyMap<string, { serve (key: string, ask:
   }
 }
 
-export class Answers {
+export class Answerers {
   readonly get: GetHandler
   readonly #byType = new Map<number, Answerer<unknown, unknown>>()
 

@@ -15,7 +15,7 @@ export interface WaysInit {
   /** See {@link LinkSettings.protocols}. */
   protocols: string[]
   dialler: Pick<Dialler, 'openStream'> & Partial<Pick<Dialler, 'isCrowded'>>
-  reach: Pick<Reach, 'way' | 'hearers' | 'isApart'>
+  reach: Pick<Reach, 'way' | 'hearers' | 'noteApart'>
   /** Undefined = this node goes round nobody. */
   relay: Pick<Relay, 'open'> | undefined
   peerId: (id: string) => PeerId
@@ -87,7 +87,7 @@ export class Ways {
         onDirect()
       }, (err: unknown) => {
         if (err instanceof TooLateError) onDirect()
-        else reach.isApart(id, via)
+        else reach.noteApart(id, via)
       })
     }
   }

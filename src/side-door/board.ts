@@ -24,7 +24,7 @@ export interface MemberView {
 }
 
 /** What happened in a second, of this member's groups together. */
-export interface Rates {
+export interface MemberRates {
   gets: number
   hits: number
   peerGets: number
@@ -57,7 +57,7 @@ export interface Status {
 
 export interface Snapshot extends Omit<Status, 'members'> {
   members: MemberView[]
-  rates: Rates
+  rates: MemberRates
   hottest: HotKey[]
   events: ClusterEvent[]
 }
@@ -72,11 +72,11 @@ const GONE_SHOWN = 60_000
 const MAX_GONE = 50
 /** Seconds after which the counts of hot keys are halved. */
 const HALF_LIFE = 10
-const NO_RATES: Rates = { gets: 0, hits: 0, peerGets: 0, serverGets: 0, loads: 0, errors: 0 }
+const NO_RATES: MemberRates = { gets: 0, hits: 0, peerGets: 0, serverGets: 0, loads: 0, errors: 0 }
 
 export class Board {
   /** Oldest first, one a second. */
-  readonly history: Rates[] = []
+  readonly history: MemberRates[] = []
   /** Counts the keys that clients ask for. */
   readonly sampler = new HotKeys()
   readonly #door: Pick<Door, 'settings' | 'groups'>
@@ -89,7 +89,7 @@ export class Board {
   readonly #timer: NodeJS.Timeout
   readonly #undo: Array<() => void> = []
   #shares: Map<string, number> | undefined
-  #totals: Rates
+  #totals: MemberRates
   #memory = { rss: 0, heapUsed: 0 }
   #seconds = 0
 
@@ -206,7 +206,7 @@ export class Board {
     const totals = this.#sum()
     const last = this.#totals
     this.#totals = totals
-    this.history.push(Object.fromEntries(Object.entries(totals).map(([name, count]) => [name, count - last[name as keyof Rates]])) as unknown as Rates)
+    this.history.push(Object.fromEntries(Object.entries(totals).map(([name, count]) => [name, count - last[name as keyof MemberRates]])) as unknown as MemberRates)
     if (this.history.length > HISTORY) this.history.shift()
     if (++this.#seconds % HALF_LIFE === 0) this.sampler.age(0.5)
     this.#tell()
@@ -221,7 +221,7 @@ export class Board {
     return Object.fromEntries(Object.entries(this.#door.settings.cache.stats().groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name)))
   }
 
-  #sum (): Rates {
+  #sum (): MemberRates {
     const sum = { ...NO_RATES }
     for (const stats of Object.values(this.#groups())) {
       sum.gets += stats.gets

@@ -11,8 +11,8 @@ import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import type { Envelope } from './envelope.js'
-import type { Answer, Wanted } from './origin-group.js'
-import type { Ask } from './origin.js'
+import type { ClientAnswer, Wanted } from './origin-group.js'
+import type { AskOrigin } from './origin.js'
 import type { GroupcacheService } from '../groupcache.js'
 import type { Group, LoadContext } from '../interface/group.js'
 
@@ -116,7 +116,7 @@ export interface Served {
   /** The same group, where the side door created it: clients may put values there. */
   readonly answers?: Group<Uint8Array>
   readonly origin?: OriginGroup
-  get (key: string, wanted: Wanted): Promise<Answer>
+  get (key: string, wanted: Wanted): Promise<ClientAnswer>
   /** A value of the group, as the answer that a client gets. */
   answerOf (value: unknown): Envelope
 }
@@ -126,7 +126,7 @@ const HEAD_BYTES = 128 * 1024
 const NOTHING: Envelope = { status: 404, storedAt: 0, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0, headers: {}, body: new Uint8Array(0) }
 
 /** @throws DuplicateGroupError */
-export function serve (name: string, settings: SideDoorSettings, ask: Ask): Served {
+export function serve (name: string, settings: SideDoorSettings, ask: AskOrigin): Served {
   const { cache, maxBodyBytes } = settings
   const own = settings.groups.get(name)
   if (own === undefined) throw new Error(`no settings for ${name}`)

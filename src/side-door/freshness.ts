@@ -34,7 +34,7 @@ export interface Exchange {
   isAuthorized: boolean
 }
 
-export interface Verdict extends Times {
+export interface Freshness extends Times {
   /** Milliseconds since it left the origin. */
   age: number
   /** Only a default says how long it is fresh. Whoever shows a cookie may get another answer. */
@@ -84,7 +84,7 @@ export function directivesOf (headers: ResponseHead['headers']): { directives: D
 }
 
 /** Whether and for how long an answer may be kept. @returns undefined when it may not be */
-export function judge (response: ResponseHead, defaults: Lifetimes, exchange: Exchange): Verdict | undefined {
+export function judge (response: ResponseHead, defaults: Lifetimes, exchange: Exchange): Freshness | undefined {
   const { status, headers } = response
   const { directives, expires } = directivesOf(headers)
   if (!mayStore(response, directives, exchange)) return undefined

@@ -35,7 +35,7 @@ const SUMS = ['items', 'bytes', 'maxBytes', 'recentGets', 'recentFailed', 'recen
 
 /** @param before - as they were a moment ago @returns those in trouble first, then the busiest */
 export function groupsOf (told: ReadonlyArray<{ before?: Figures, figures: Figures }>, before: readonly GroupLook[] = []): GroupLook[] {
-  const parts = new Map<string, Part[]>()
+  const parts = new Map<string, GroupAtMember[]>()
   for (const { before, figures } of told) {
     for (const group of figures.groups) {
       const seconds = (figures.process.uptime - (before?.process.uptime ?? Infinity)) / SECOND
@@ -55,9 +55,9 @@ function busyness ({ recentGets }: Pick<GroupLook, 'recentGets'>): number {
 }
 
 /** A group at one member. */
-interface Part { readonly group: GroupFigures, readonly last: GroupFigures | undefined, readonly seconds: number }
+interface GroupAtMember { readonly group: GroupFigures, readonly last: GroupFigures | undefined, readonly seconds: number }
 
-function lookOf (name: string, parts: readonly Part[]): Omit<GroupLook, 'findings'> {
+function lookOf (name: string, parts: readonly GroupAtMember[]): Omit<GroupLook, 'findings'> {
   const rate = (of: (group: GroupFigures) => number): number => parts.reduce((sum, { group, last, seconds }) => last === undefined || seconds <= 0 ? sum : sum + Math.max(0, of(group) - of(last)) / seconds, 0)
   const sums = Object.fromEntries(SUMS.map(sum => [sum, parts.reduce((all, { group }) => all + group[sum], 0)])) as Record<typeof SUMS[number], number>
   const failed = parts.filter(({ group }) => group.failure !== '').map(({ group }) => group).sort((a, b) => a.failedAgo - b.failedAgo)
@@ -85,7 +85,7 @@ function lookOf (name: string, parts: readonly Part[]): Omit<GroupLook, 'finding
 }
 
 /** Each key once, although several members may have loaded it. */
-function slowestOf (parts: readonly Part[]): GroupLook['slowest'] {
+function slowestOf (parts: readonly GroupAtMember[]): GroupLook['slowest'] {
   const times = new Map<string, number>()
   for (const { group } of parts) for (const { key, ms } of group.slowest) times.set(key, Math.max(ms, times.get(key) ?? 0))
   return [...times].map(([key, ms]) => ({ key, ms })).sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)

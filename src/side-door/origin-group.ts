@@ -21,8 +21,8 @@ import type { Envelope } from './envelope.js'
 import type { Fields } from './headers.js'
 import type { SideDoorGroupSettings } from './options.js'
 import type { Head } from './freshness.js'
-import type { Ask, OriginAnswer, Source } from './origin.js'
-import type { Question, Relay } from './relay.js'
+import type { AskOrigin, OriginAnswer, BodyStream } from './origin.js'
+import type { RelayedRequest, OwnerRelay } from './relay.js'
 import type { Group, GroupStats, LoadContext } from '../interface/group.js'
 
 export interface Wanted {
@@ -35,8 +35,8 @@ export interface Wanted {
   onInterim?: ((status: number, headers: Fields) => void) | undefined
 }
 
-export interface Answer extends Head {
-  body: Uint8Array | Source
+export interface ClientAnswer extends Head {
+  body: Uint8Array | BodyStream
   /** In the terms of RFC 9211: in the cache, or else why the origin was asked. */
   found: 'hit' | 'miss' | 'stale' | 'collapsed' | 'bypass' | 'method'
   /** What the origin answered to this request: 304 where it confirmed what there was. */
@@ -48,11 +48,11 @@ export interface Answer extends Head {
 }
 
 /** A client of this process that waits for a key. */
-interface Waiting {
+interface WaitingClient {
   wanted: Wanted
-  live: PromiseWithResolvers<Answer>
+  live: PromiseWithResolvers<ClientAnswer>
   /** Once the origin has answered this client's request. */
-  asked?: Pick<Answer, 'found' | 'originStatus'>
+  asked?: Pick<ClientAnswer, 'found' | 'originStatus'>
 }
 
 export interface OriginGroupInit {
@@ -61,10 +61,10 @@ export interface OriginGroupInit {
   origin: string
   /** A larger body is passed on, and not kept. */
   maxBodyBytes: number
-  ask: Ask
+  ask: AskOrigin
   /** This member. */
   peerId: PeerId
-  relay: Relay
+  relay: OwnerRelay
 }
 
 /** Milliseconds for which an old answer is kept, so that the origin may say that nothing has changed. */
@@ -99,7 +99,7 @@ const NOT_KEPT: Envelope = { status: 204, storedAt: 0, fresh: 0, staleWhileReval
 export class OriginGroup {
   readonly urls: OriginUrls
   readonly #init: OriginGroupInit
-  readonly #waiting = new Map<string, Set<Waiting>>()
+  readonly #waiting = new Map<string, Set<WaitingClient>>()
   readonly #passing = new LRUCache<string, true>(PASSING)
   readonly #known = new LRUCache<string, true>(KNOWN)
   #group: Group<Uint8Array> | undefined
@@ -136,7 +136,7 @@ export class OriginGroup {
   readonly staleIfError = (): number => KEPT_TO_VALIDATE
 
   /** @throws LoadError when the origin does not answer */
-  async get (key: string, wanted: Wanted): Promise<Answer> {
+  async get (key: string, wanted: Wanted): Promise<ClientAnswer> {
     if (this.#passing.has(key) || FOR_ORIGIN.some(name => wanted.headers[name] !== undefined)) return this.#pass(key, wanted)
     const first = await this.#find(key, wanted)
     if (first === undefined || fits(first, wanted.headers)) return first ?? this.#pass(key, wanted)
@@ -146,14 +146,14 @@ export class OriginGroup {
   }
 
   /** Sends a request of another kind to the origin. What it changes there is no longer here when this resolves (RFC 9111 §4.4). */
-  async send (key: string, wanted: Wanted & { body: Uint8Array }): Promise<Answer> {
-    const answer: Answer = { ...await this.#pass(key, wanted), found: 'method' }
+  async send (key: string, wanted: Wanted & { body: Uint8Array }): Promise<ClientAnswer> {
+    const answer: ClientAnswer = { ...await this.#pass(key, wanted), found: 'method' }
     if (wanted.method !== 'OPTIONS' && answer.status < 400) await this.#group?.removeMany([key, ...this.#keysNamedBy(answer, key)])
     return answer
   }
 
   /** RFC 9111 §4.4: what an answer to a change leads to has changed as well. */
-  #keysNamedBy ({ headers }: Answer, key: string): string[] {
+  #keysNamedBy ({ headers }: ClientAnswer, key: string): string[] {
     return ['location', 'content-location'].flatMap(name => {
       const place = valueOf(headers, name)
       const own = place === undefined ? undefined : this.urls.keyOf(place, key)
@@ -185,7 +185,7 @@ export class OriginGroup {
   }
 
   /** @returns undefined when the answer was for the client that waits, and nobody else */
-  async #fetch (key: string, waiting: Waiting | undefined, previous: Envelope | undefined, context: LoadContext, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  async #fetch (key: string, waiting: WaitingClient | undefined, previous: Envelope | undefined, context: LoadContext, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const { settings, maxBodyBytes, ask, relay } = this.#init
     const [, base = key, selection] = VARIANT.exec(key) ?? []
     const request = waiting?.wanted.headers ?? { ...NOBODY, ...selectionIn(previous?.notes?.selection ?? selection) }
@@ -226,7 +226,7 @@ export class OriginGroup {
   }
 
   /** What the group has or gets for a key; undefined when this client has to ask the origin itself. */
-  async #find (key: string, wanted: Wanted): Promise<Answer | undefined> {
+  async #find (key: string, wanted: Wanted): Promise<ClientAnswer | undefined> {
     const group = this.#group as Group<Uint8Array>
     const { relay } = this.#init
     const begunAt = Date.now()
@@ -240,12 +240,12 @@ export class OriginGroup {
   }
 
   /** The same, from this member's group: if this member owns the key, it asks the origin. */
-  async #findHere (key: string, wanted: Wanted, begunAt = Date.now()): Promise<Answer | undefined> {
+  async #findHere (key: string, wanted: Wanted, begunAt = Date.now()): Promise<ClientAnswer | undefined> {
     const group = this.#group as Group<Uint8Array>
-    const waiting: Waiting = { wanted, live: Promise.withResolvers() }
+    const waiting: WaitingClient = { wanted, live: Promise.withResolvers() }
     const all = this.#waiting.get(key) ?? new Set()
     this.#waiting.set(key, all.add(waiting))
-    let answer: Answer | undefined
+    let answer: ClientAnswer | undefined
     // not the timeout of the get: once a client has the head of its answer, it waits for as long as the body takes
     const late = new AbortController()
     const timer = setTimeout(() => { late.abort(new TimeoutError(`no answer within ${wanted.timeout} ms`)) }, wanted.timeout)
@@ -255,7 +255,7 @@ export class OriginGroup {
       // what is in memory is found before the call returns
       const found = howFound(before, group.stats())
       // a client that has the head of its answer sees a later failure in the body
-      answer = await Promise.race([waiting.live.promise, kept.then((bytes): Answer => {
+      answer = await Promise.race([waiting.live.promise, kept.then((bytes): ClientAnswer => {
         const envelope = decodeEnvelope(bytes)
         if (found === 'hit') return { ...envelope, found, isKept: true }
         const wasThere = (envelope.notes?.receivedAt ?? Infinity) < begunAt
@@ -273,7 +273,7 @@ export class OriginGroup {
   }
 
   /** @throws LoadError when the origin failed @returns undefined when the answer is for others */
-  #forClient (answer: Answer, key: string, wanted: Wanted): Answer | undefined {
+  #forClient (answer: ClientAnswer, key: string, wanted: Wanted): ClientAnswer | undefined {
     const { isPassing = isMistaken(answer), isGuess = false, failure } = answer.notes ?? {}
     if (isPassing) this.#passing.set(key, true)
     else if (failure !== undefined) throw new LoadError({ group: this.#init.name, key, cause: new Error(failure) })
@@ -281,7 +281,7 @@ export class OriginGroup {
   }
 
   /** Answers another member that asks for its client. A failure is passed on as the origin's, without this member's part in it. */
-  async #answerFor ({ key, ...question }: Question, signal: AbortSignal): Promise<Uint8Array> {
+  async #answerFor ({ key, ...question }: RelayedRequest, signal: AbortSignal): Promise<Uint8Array> {
     const wanted = { ...question, signal }
     try {
       const { body, found: _found, sentAge: _sentAge, isKept, ...head } = await this.#findHere(key, wanted) ?? await this.#pass(VARIANT.exec(key)?.[1] ?? key, wanted)
@@ -297,7 +297,7 @@ export class OriginGroup {
     }
   }
 
-  async #pass (key: string, wanted: Wanted): Promise<Answer> {
+  async #pass (key: string, wanted: Wanted): Promise<ClientAnswer> {
     const { ask, name, settings } = this.#init
     const askedAt = Date.now()
     try {
@@ -323,7 +323,7 @@ export class OriginGroup {
   }
 
   /** Takes a client that waits, whose headers go to the origin. Each is taken once. */
-  #takeWaiting (key: string): Waiting | undefined {
+  #takeWaiting (key: string): WaitingClient | undefined {
     const all = this.#waiting.get(key)
     const [first] = all ?? []
     if (first !== undefined) all?.delete(first)
@@ -347,7 +347,7 @@ export class OriginGroup {
 }
 
 /** Ends a body that nobody reads. */
-export function endBody ({ body }: Pick<Answer, 'body'>): void {
+export function endBody ({ body }: Pick<ClientAnswer, 'body'>): void {
   if (!(body instanceof Uint8Array)) void body.return?.()
 }
 

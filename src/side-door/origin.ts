@@ -114,7 +114,7 @@ export interface OriginAnswer {
   body: AsyncIterable<Uint8Array> & { destroy (): unknown }
 }
 
-export type Ask = (url: string, request: OriginRequest) => Promise<OriginAnswer>
+export type AskOrigin = (url: string, request: OriginRequest) => Promise<OriginAnswer>
 
 const http = new HttpAgent({ keepAlive: true })
 const https = new HttpsAgent({ keepAlive: true })
@@ -178,14 +178,14 @@ function headersOf (raw: readonly string[]): Headers {
 }
 
 /** A body on its way. */
-export interface Source {
+export interface BodyStream {
   next (): Promise<IteratorResult<Uint8Array, unknown>>
   /** Ends the source: nobody reads on. */
   return? (): unknown
 }
 
 /** A source as the body of a response. @param onBreak - called when the source breaks off, so that the client does not take a part for the whole */
-export function streamOf (source: Source, onBreak: () => void): ReadableStream<Uint8Array> {
+export function streamOf (source: BodyStream, onBreak: () => void): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({
     // with a first part there Node writes the headers as bytes; headers that it sends before any part it would encode as UTF-8
     start (controller) { controller.enqueue(new Uint8Array(0)) },
@@ -207,7 +207,7 @@ export function streamOf (source: Source, onBreak: () => void): ReadableStream<U
  * A body that is read twice: by the client, as it comes, and by the cache, once it is complete. A body that is too large for the cache goes
  * to the client alone, as fast as the client reads.
  */
-export class Spool implements Source {
+export class Spool implements BodyStream {
   /** The whole body; undefined when it is larger than it may be. Rejects when the origin breaks off. */
   readonly whole: Promise<Uint8Array | undefined>
   readonly #parts: Uint8Array[] = []
@@ -271,7 +271,7 @@ export class Spool implements Source {
 }
 
 /** Reads a whole body. @returns undefined when it is longer than `most`, or takes longer: then its source is ended */
-export async function readWhole (source: Source, most: { bytes: number, ms: number }): Promise<Uint8Array | undefined> {
+export async function readWhole (source: BodyStream, most: { bytes: number, ms: number }): Promise<Uint8Array | undefined> {
   const parts: Uint8Array[] = []
   let length = 0
   const timeout = setTimeout(() => { length = Infinity; void source.return?.() }, most.ms)

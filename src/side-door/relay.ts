@@ -13,17 +13,17 @@ import type { Fields } from './headers.js'
 import type { Group } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
-export interface Question {
+export interface RelayedRequest {
   key: string
   method: string
   headers: Fields
   timeout: number
 }
 
-interface Served {
+interface RelayedGroup {
   group: Group<Uint8Array>
   /** Answers a question of another member. */
-  answer: (question: Question, signal: AbortSignal) => Promise<Uint8Array>
+  answer: (question: RelayedRequest, signal: AbortSignal) => Promise<Uint8Array>
   /** A member of protocol 1.0 was found that has the group as well. */
   onOldMember: () => void
 }
@@ -33,11 +33,11 @@ const TRIES = 20
 /** Milliseconds between looks at a member that has joined: it may not have opened its door yet. */
 const LOOKS = [0, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000]
 
-const relays = ofProcess('relays', () => new WeakMap<Groupcache, Relay>())
+const relays = ofProcess('relays', () => new WeakMap<Groupcache, OwnerRelay>())
 
 /** The relay of a member. All its doors share it. */
-export function relayOf (cache: Groupcache): Relay {
-  const relay = relays.get(cache) ?? new Relay(cache)
+export function relayOf (cache: Groupcache): OwnerRelay {
+  const relay = relays.get(cache) ?? new OwnerRelay(cache)
   relays.set(cache, relay)
   return relay
 }
@@ -51,10 +51,10 @@ export function turnsOf (cache: Groupcache): Group<unknown> {
   return group
 }
 
-export class Relay {
+export class OwnerRelay {
   readonly #cache: Groupcache
   readonly #group: Group<Uint8Array>
-  readonly #served = new Map<string, Served>()
+  readonly #served = new Map<string, RelayedGroup>()
   /** By peer id. A member that is not in it was not looked at yet. */
   readonly #kinds = new Map<string, 'old' | 'without a door' | 'of today'>()
   #timer: NodeJS.Timeout | undefined
@@ -79,7 +79,7 @@ export class Relay {
     this.#lookSoon(0)
   }
 
-  serve (served: Served): void {
+  serve (served: RelayedGroup): void {
     this.#served.set(served.group.name, served)
   }
 
@@ -89,7 +89,7 @@ export class Relay {
   }
 
   /** Asks the owner of a key. @returns undefined when the question is too long for that */
-  async ask (group: Group<Uint8Array>, { key, method, headers, timeout }: Question, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  async ask (group: Group<Uint8Array>, { key, method, headers, timeout }: RelayedRequest, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const owner = group.owner(key).peerId
     // makes each question different, so that no two clients share an answer
     const id = `${this.#cache.peerId.toString()}/${this.#asked++}`

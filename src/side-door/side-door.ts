@@ -25,7 +25,7 @@ import type { Group } from '../interface/group.js'
 import type { Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Door, DoorContext, DoorEnv } from './context.js'
-import type { Ask } from './origin.js'
+import type { AskOrigin } from './origin.js'
 
 export interface SideDoor {
   /** As `http://127.0.0.1:4580`. */
@@ -128,7 +128,7 @@ export interface DoorApp {
  * @param ask - how origins are asked
  * @throws DuplicateGroupError when the member has a group of one of the names
  */
-export function createDoorApp (settings: SideDoorSettings, ask: Ask = askOrigin): DoorApp {
+export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askOrigin): DoorApp {
   // before any is created: a group that was created stays
   const taken = [...settings.groups].find(([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name))
   if (taken !== undefined) throw new DuplicateGroupError(taken[0])

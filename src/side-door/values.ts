@@ -16,11 +16,11 @@ import { LoadError } from '../errors.js'
 import type { Door, DoorContext, Served } from './context.js'
 import type { Envelope } from './envelope.js'
 import type { Fields } from './headers.js'
-import type { Answer, Wanted } from './origin-group.js'
+import type { ClientAnswer, Wanted } from './origin-group.js'
 import type { Located, Member } from '../interface/group.js'
 
 /** Which key a request is about. */
-export interface Place {
+export interface RequestedKey {
   served: Served
   key: string
 }
@@ -32,14 +32,14 @@ const OWN = ['GET', 'HEAD', 'PUT', 'DELETE']
 const AGES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-if-error']
 
 /** The key that `/v1/{group}/{key}` names. Group and key are percent-encoded once; the key's slashes, and the query of an origin's path, may stand as they are. */
-export function placeInPath (door: Door, c: DoorContext): Place {
+export function placeInPath (door: Door, c: DoorContext): RequestedKey {
   const served = servedOf(door, c.req.param('group') ?? '')
   const [, query] = /\?(.*)$/.exec(c.req.url) ?? []
   if (query !== undefined && served.origin?.urls.hasPaths !== true) throw new Refusal(400, 'BadPath', 'a query was given: a ? that belongs to the key is written %3F')
   return { served, key: `${c.req.param('key') ?? ''}${query === undefined ? '' : `?${query}`}` }
 }
 
-export async function getValue (door: Door, c: DoorContext, { served, key }: Place): Promise<Response> {
+export async function getValue (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   door.sampler.asked(served.group.name, key)
   const wanted = wantedBy(door, c)
   checkLoop(door, served, wanted)
@@ -47,7 +47,7 @@ export async function getValue (door: Door, c: DoorContext, { served, key }: Pla
 }
 
 /** Passes on a request that the cache has no part in: clients of an API send those to the same address as their GETs. */
-export async function sendToOrigin (door: Door, c: DoorContext, { served, key }: Place): Promise<Response> {
+export async function sendToOrigin (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   if (served.origin === undefined) {
     c.header('Allow', OWN.join(', '))
     throw new Refusal(405, 'MethodNotAllowed', `expected GET, HEAD, PUT or DELETE, got ${c.req.method}: the group has no origin that others could go to`)
@@ -64,7 +64,7 @@ function checkLoop ({ settings }: Door, { origin }: Served, { headers }: Wanted)
   throw new Refusal(508, 'LoopDetected', 'the origin of this group leads back to the group: the one in front needs another --cluster, or another name for its group')
 }
 
-function respond (c: DoorContext, { served, key }: Place, wanted: Wanted, answer: Answer): Response {
+function respond (c: DoorContext, { served, key }: RequestedKey, wanted: Wanted, answer: ClientAnswer): Response {
   const { status } = answer
   const headers = headersOf(answer)
   const location = valueOf(answer.headers, 'location')
@@ -97,7 +97,7 @@ function respond (c: DoorContext, { served, key }: Place, wanted: Wanted, answer
   return part === 'none' ? send(null, 416) : send(answer.body.subarray(part.start, part.end), 206)
 }
 
-export async function putValue (door: Door, c: DoorContext, { served, key }: Place): Promise<Response> {
+export async function putValue (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   const group = served.answers
   if (group === undefined) throw new Refusal(405, 'MethodNotAllowed', 'the service itself sets the values of this group')
   const request = endToEnd(c.req.raw.headers)
@@ -121,13 +121,13 @@ export async function putValue (door: Door, c: DoorContext, { served, key }: Pla
   return c.body(null, 204)
 }
 
-export async function deleteValue (door: Door, c: DoorContext, { served, key }: Place): Promise<Response> {
+export async function deleteValue (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   await change(door, { served, key }, endToEnd(c.req.raw.headers), () => served.group.remove(key))
   return c.body(null, 204)
 }
 
 /** Who owns a key, who would take its place, and which members have it in memory. */
-async function ownerOf (c: DoorContext, { served: { group }, key }: Place): Promise<Response> {
+async function ownerOf (c: DoorContext, { served: { group }, key }: RequestedKey): Promise<Response> {
   return c.json(located({ group: group.name, key }, await group.locate(key)))
 }
 
@@ -159,7 +159,7 @@ const MAX_TEXT = 2_000
 const VALUE_TIMEOUT = 2_000
 
 /** All that is known of a key, without loading it. */
-async function look (door: Door, c: DoorContext, { served, key }: Place): Promise<Response> {
+async function look (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   const { group } = served
   const found = await group.locate(key)
   const holder = found.cachedAt.toSorted((a, b) => Number(a.where === 'hot') - Number(b.where === 'hot'))[0]?.member ?? found.secondAt[0]
@@ -204,7 +204,7 @@ function wantedBy ({ settings }: Door, c: DoorContext): Wanted {
   }
 }
 
-function headersOf (answer: Answer): Headers {
+function headersOf (answer: ClientAnswer): Headers {
   const headers = new Headers()
   for (const [name, value] of Object.entries(answer.headers)) for (const each of [value].flat()) headers.append(name, each)
   const age = ageOf(answer)
@@ -219,7 +219,7 @@ function headersOf (answer: Answer): Headers {
 }
 
 /** RFC 9211 §2. */
-function howFound ({ found, status, originStatus = status, isKept }: Answer): string[] {
+function howFound ({ found, status, originStatus = status, isKept }: ClientAnswer): string[] {
   if (found === 'hit') return ['hit']
   return [
     `fwd=${found === 'collapsed' ? 'miss' : found}`,
@@ -230,7 +230,7 @@ function howFound ({ found, status, originStatus = status, isKept }: Answer): st
 }
 
 /** @throws Refusal when the request has a condition that does not hold */
-async function change ({ turns, settings: { timeout } }: Door, { served, key }: Place, request: Fields, run: () => Promise<void>): Promise<void> {
+async function change ({ turns, settings: { timeout } }: Door, { served, key }: RequestedKey, request: Fields, run: () => Promise<void>): Promise<void> {
   if (request['if-match'] === undefined && request['if-none-match'] === undefined) return run()
   // the key may be as long as keys can be
   const turn = await turns.claim(createHash('sha256').update(`${served.group.name}\0${key}`).digest('base64url'), { timeout })
@@ -248,14 +248,14 @@ function named ({ name, peerId, self, state }: Member): { name: string, peerId: 
 }
 
 /** Answers `/v1/{group}:{operation}`. */
-type Handler = (door: Door, c: DoorContext, served: Served) => Response | Promise<Response>
+type OperationHandler = (door: Door, c: DoorContext, served: Served) => Response | Promise<Response>
 
 /** Keys that one request may name. */
 const MAX_KEYS = 4_096
 /** Bytes that the values of one answer may have together. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024
 
-const OPERATIONS: Readonly<Record<string, Handler>> = {
+const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
   'GET key': (door, c, served) => getValue(door, c, placeInQuery(c, served)),
   'PUT key': (door, c, served) => putValue(door, c, placeInQuery(c, served)),
   'DELETE key': (door, c, served) => deleteValue(door, c, placeInQuery(c, served)),
@@ -348,14 +348,14 @@ function keysIn ({ keys }: Record<string, unknown>): string[] {
   return keys as string[]
 }
 
-function placeInQuery (c: DoorContext, served: Served): Place {
+function placeInQuery (c: DoorContext, served: Served): RequestedKey {
   const key = c.req.query('key')
   if (key === undefined) throw new InvalidParametersError('query: expected key=…')
   return { served, key }
 }
 
 /** Bytes of a body, from `start` to before `end`. */
-interface Part { start: number, end: number }
+interface ByteRange { start: number, end: number }
 
 /** A comma may stand in the quotes. Some origins leave these out. */
 const TAGS = /(?:W\/)?"[^"]*"|[^\s,"]+/g
@@ -379,7 +379,7 @@ function mayChange (request: Fields, current: Fields | undefined): boolean {
 }
 
 /** @returns undefined for the whole body, 'none' for a part that it does not have */
-function partOf (request: Fields, answer: Fields, length: number): Part | 'none' | undefined {
+function partOf (request: Fields, answer: Fields, length: number): ByteRange | 'none' | undefined {
   const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/i.exec(valueOf(request, 'range')?.trim() ?? '') ?? []
   if ((first === '' && last === '') || (first !== '' && last !== '' && Number(last) < Number(first))) return undefined
   const condition = valueOf(request, 'if-range')

@@ -117,7 +117,7 @@ const ANSWERS = 30
 /** Of these, those that tell whom a member sees: for a moment it may not know of one that has just come back. */
 const LATELY = 10
 
-interface Answer {
+interface MemberReport {
   /** How long it took. */
   readonly took: number
   /** How late the event loop was in the last second, and how long the process computed in it. */
@@ -135,7 +135,7 @@ interface Seen {
   isAsked: boolean
   isOld: boolean
   /** Of the last answers, the latest last. */
-  answers: Answer[]
+  answers: MemberReport[]
   news?: ToldNews
   /** The number of that. */
   newsRead?: number

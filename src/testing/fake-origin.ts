@@ -20,16 +20,16 @@ export interface HeldLoads {
   release (this: void): void
 }
 
-interface Failure { readonly error: unknown, left: number }
-interface Gate { readonly open: Promise<void>, readonly reached: () => void }
+interface PlannedFailure { readonly error: unknown, left: number }
+interface Hold { readonly open: Promise<void>, readonly reached: () => void }
 
 /** A stand-in for a database. What a load answers is decided when it begins, as with a query whose answer is late on its way. */
 export class FakeOrigin<V> {
   readonly #value: (key: string) => V
   readonly #values: Map<string, V>
   readonly #calls = new Map<string, number>()
-  readonly #failures = new Map<string, Failure>()
-  readonly #gates = new Map<string, Gate>()
+  readonly #failures = new Map<string, PlannedFailure>()
+  readonly #gates = new Map<string, Hold>()
   #loading = 0
   #queries = 0
 
@@ -112,7 +112,7 @@ export class FakeOrigin<V> {
   hold (key: string): HeldLoads {
     if (this.#gates.has(checkKey(key))) throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
     const [open, reached] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const gate: Gate = { open: open.promise, reached: reached.resolve }
+    const gate: Hold = { open: open.promise, reached: reached.resolve }
     this.#gates.set(key, gate)
     const release = (): void => {
       if (this.#gates.get(key) === gate) this.#gates.delete(key)

@@ -17,8 +17,8 @@ import type { Uint8ArrayList } from 'uint8arraylist'
  */
 export type PartitionKind = 'refused' | 'silent'
 
-export class Network {
-  readonly #hosts = new Map<string, Host>()
+export class MemoryNetwork {
+  readonly #hosts = new Map<string, MemoryHost>()
   readonly #wires = new Set<Wire>()
   #partition: PartitionKind | undefined
   #count = 0
@@ -26,23 +26,23 @@ export class Network {
   readonly #waiting = new Set<() => void>()
 
   /** A place at an address of its own. */
-  place (side: number): Host {
-    const host: Host = { address: `/memory/member-${this.#hosts.size}`, side, accept: undefined, since: 0 }
+  place (side: number): MemoryHost {
+    const host: MemoryHost = { address: `/memory/member-${this.#hosts.size}`, side, accept: undefined, since: 0 }
     this.#hosts.set(host.address, host)
     return host
   }
 
-  listen (host: Host, accept: (end: MultiaddrConnection) => void): void {
+  listen (host: MemoryHost, accept: (end: MultiaddrConnection) => void): void {
     host.accept = accept
     host.since = ++this.#count
   }
 
   /** Those who have listened for longer. */
-  earlier (host: Host): Host[] {
+  earlier (host: MemoryHost): MemoryHost[] {
     return [...this.#hosts.values()].filter(other => other.accept !== undefined && other.since < host.since)
   }
 
-  isOpen (one: Host, other: Host): boolean {
+  isOpen (one: MemoryHost, other: MemoryHost): boolean {
     return this.#partition === undefined || one.side === other.side
   }
 
@@ -51,7 +51,7 @@ export class Network {
    *
    * @throws as a socket does: ECONNREFUSED where nothing listens; the signal's reason when it aborts first
    */
-  async dial (from: Host, address: string, signal: AbortSignal, log: Logger): Promise<WireEnd> {
+  async dial (from: MemoryHost, address: string, signal: AbortSignal, log: Logger): Promise<WireEnd> {
     const to = this.#hosts.get(address)
     if (to === undefined) throw refusal(address)
     while (this.#partition === 'silent' && !this.isOpen(from, to)) await this.#change(signal)
@@ -66,7 +66,7 @@ export class Network {
   }
 
   /** The process at a host is gone: nothing listens there, and its connections have ended. Its own ends notice nothing yet. */
-  remove (host: Host): WireEnd[] {
+  remove (host: MemoryHost): WireEnd[] {
     host.accept = undefined
     const orphaned = [...this.#wires].filter(({ ends }) => ends.some(end => end.host === host))
     for (const wire of orphaned) wire.orphan(host)
@@ -111,11 +111,11 @@ function refusal (address: string): Error {
 /** Bytes that may be on their way to one end. Beyond them the other end has to wait. */
 const MAX_ON_THE_WAY = 1024 * 1024
 
-type Arrival = Uint8Array | 'close'
+type Delivery = Uint8Array | 'close'
 
 export interface WireInit {
-  from: Host
-  to: Host
+  from: MemoryHost
+  to: MemoryHost
   /** Whether bytes get through at the moment. */
   isOpen: () => boolean
   log: Logger
@@ -153,7 +153,7 @@ export class Wire {
   }
 
   /** The process of `host` is gone: the other end is told of the end, as by a kernel; this one notices nothing. */
-  orphan (host: Host): void {
+  orphan (host: MemoryHost): void {
     for (const end of this.ends) {
       if (end.host !== host) continue
       end.peer.arrive('close')
@@ -162,17 +162,17 @@ export class Wire {
   }
 }
 
-interface WireEndInit { host: Host, remote: string, direction: MessageStreamDirection, isOpen: () => boolean, log: Logger }
+interface WireEndInit { host: MemoryHost, remote: string, direction: MessageStreamDirection, isOpen: () => boolean, log: Logger }
 
 export class WireEnd extends AbstractMultiaddrConnection {
-  readonly host: Host
+  readonly host: MemoryHost
   /** Nothing leaves it any more. */
   isCut = false
   // set right after both were made
   peer!: WireEnd
   readonly #isOpen: () => boolean
   /** On its way to this end. */
-  #arrivals: Arrival[] = []
+  #arrivals: Delivery[] = []
   #bytes = 0
   #isReset = false
   #isScheduled = false
@@ -211,7 +211,7 @@ export class WireEnd extends AbstractMultiaddrConnection {
 
   // ---- called by the wire ----
 
-  arrive (what: Arrival): void {
+  arrive (what: Delivery): void {
     this.#arrivals.push(what)
     if (what !== 'close') this.#bytes += what.byteLength
     this.schedule()
@@ -245,7 +245,7 @@ export class WireEnd extends AbstractMultiaddrConnection {
 }
 
 /** Where one member is. */
-export interface Host {
+export interface MemoryHost {
   readonly address: string
   /** Of the partition, while there is one. */
   side: number
@@ -256,7 +256,7 @@ export interface Host {
 }
 
 /** The transport of libp2p over the network of a test cluster. */
-export function networkTransport (network: Network, host: Host): (components: { logger: ComponentLogger }) => Transport {
+export function networkTransport (network: MemoryNetwork, host: MemoryHost): (components: { logger: ComponentLogger }) => Transport {
   return ({ logger }) => new NetworkTransport(network, host, logger.forComponent('groupcache:testing'))
 }
 
@@ -264,11 +264,11 @@ class NetworkTransport implements Transport {
   readonly [transportSymbol] = true
   readonly [Symbol.toStringTag] = 'groupcache/testing'
   readonly [serviceCapabilities] = ['@libp2p/transport']
-  readonly #network: Network
-  readonly #host: Host
+  readonly #network: MemoryNetwork
+  readonly #host: MemoryHost
   readonly #log: Logger
 
-  constructor (network: Network, host: Host, log: Logger) {
+  constructor (network: MemoryNetwork, host: MemoryHost, log: Logger) {
     this.#network = network
     this.#host = host
     this.#log = log
@@ -300,12 +300,12 @@ class NetworkTransport implements Transport {
 }
 
 class NetworkListener extends TypedEventEmitter<ListenerEvents> implements Listener {
-  readonly #network: Network
-  readonly #host: Host
+  readonly #network: MemoryNetwork
+  readonly #host: MemoryHost
   readonly #upgrader: Upgrader
   readonly #closing = new AbortController()
 
-  constructor (network: Network, host: Host, upgrader: Upgrader) {
+  constructor (network: MemoryNetwork, host: MemoryHost, upgrader: Upgrader) {
     super()
     this.#network = network
     this.#host = host

@@ -8,12 +8,12 @@ import { show } from '../errors.js'
 import { outside } from '../outside.js'
 import { buildStandalone } from '../standalone-node.js'
 import { durationOption, numberOption, oneOf, optionsObject, signalOption, defined, functionOption } from '../validation.js'
-import { Network, networkTransport } from './network.js'
+import { MemoryNetwork, networkTransport } from './network.js'
 import { steadyTime } from './steady-time.js'
 import type { Group, GroupOptions, SignalOptions } from '../interface/group.js'
 import type { Discovery, StandaloneGroupcache, GroupcacheOptions, MembershipInit } from '../interface/groupcache.js'
 import type { StandaloneService } from '../standalone-node.js'
-import type { Host, PartitionKind } from './network.js'
+import type { MemoryHost, PartitionKind } from './network.js'
 
 /** Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and where they look for each other. */
 export interface TestMemberOptions extends Pick<GroupcacheOptions, 'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'> {
@@ -124,7 +124,7 @@ interface ClusterGroup { name: string, optionsOf: (index: number) => GroupOption
 /** See {@link createTestCluster}. */
 export class TestCluster implements AsyncDisposable {
   readonly #options: TestClusterOptions
-  readonly #network = new Network()
+  readonly #network = new MemoryNetwork()
   readonly #nodes: TestNode[] = []
   readonly #groups: ClusterGroup[] = []
   /** The last call of `add`: one at a time, so that each has its index. */
@@ -343,7 +343,7 @@ const DIAL_PAUSE = 50
 export interface TestNodeInit {
   index: number
   side: number
-  network: Network
+  network: MemoryNetwork
   cluster: TestClusterOptions
   member: TestMemberOptions
   /** The names of the live nodes. */
@@ -353,14 +353,14 @@ export interface TestNodeInit {
 /** One member of a test cluster: its cache, its place in the network, and how it ended. */
 export class TestNode {
   readonly cache: StandaloneService
-  readonly host: Host
+  readonly host: MemoryHost
   readonly #index: number
-  readonly #network: Network
+  readonly #network: MemoryNetwork
   /** How it ended, such as 'was killed'; undefined while it runs. */
   #ending: string | undefined
   #ended: Promise<void> = Promise.resolve()
 
-  private constructor (index: number, cache: StandaloneService, host: Host, network: Network) {
+  private constructor (index: number, cache: StandaloneService, host: MemoryHost, network: MemoryNetwork) {
     this.#index = index
     this.cache = cache
     this.host = host
@@ -432,12 +432,12 @@ export class TestNode {
 }
 
 /** Each node dials those that were there before it, until they answer: a node that listens already may not be a member yet. */
-function meet (network: Network, host: Host): Discovery {
+function meet (network: MemoryNetwork, host: MemoryHost): Discovery {
   return context => {
     const stopping = new AbortController()
     // as many wait as there are others
     setMaxListeners(0, stopping.signal)
-    const reach = async (other: Host): Promise<void> => {
+    const reach = async (other: MemoryHost): Promise<void> => {
       while (!stopping.signal.aborted && other.accept !== undefined) {
         try {
           if (network.isOpen(host, other)) {

@@ -26,7 +26,7 @@ const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'ca
 
 export type RecentCounts = Numbers<typeof RECENT>
 
-interface Named { readonly group: string, readonly key: string }
+interface NamedKey { readonly group: string, readonly key: string }
 type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
 
 /** By the number of a bucket; see group/usage.ts. */
@@ -102,7 +102,7 @@ export interface Figures {
   readonly waits: WaitCounts
   readonly groups: readonly GroupFigures[]
   /** Keys that callers ask for most, with gets a second. */
-  readonly hottest: ReadonlyArray<Named & { readonly rate: number }>
+  readonly hottest: ReadonlyArray<NamedKey & { readonly rate: number }>
   /** What it has of the keys of the question, in their order. */
   readonly held: ReadonlyArray<HeldKey | undefined>
   /** The oldest first. */
@@ -119,7 +119,7 @@ export interface FiguresQuestion {
   /** Whether the news are to have the last day. */
   readonly day?: boolean
   /** At most 255. */
-  readonly keys: readonly Named[]
+  readonly keys: readonly NamedKey[]
 }
 
 export function writeQuestion (fields: FieldWriter, { past, news = false, day = false, keys }: FiguresQuestion): void {

@@ -3,8 +3,8 @@
 import { systemClock } from '../clock.js'
 import { ProtocolViolationError } from '../errors.js'
 import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf, typeOf } from './frames.js'
-import { Arrivals } from './rooms.js'
-import type { Arrival } from './rooms.js'
+import { IncomingValues } from './rooms.js'
+import type { IncomingValue } from './rooms.js'
 
 const NOTHING = Buffer.alloc(0)
 /** Taken for the length of a frame whose length has not come yet. What is set aside doubles as bytes really come in, so a lie about a length costs nothing. */
@@ -12,7 +12,7 @@ const FIRST_BYTES = 64 * 1024
 
 export interface FrameReaderOptions {
   /** For large values. */
-  arrivals?: Arrivals | undefined
+  arrivals?: IncomingValues | undefined
   /** Gets the id of each frame for which there is no room. */
   onLeftOut?: (id: number) => void
   /** Whether what follows a frame is to wait. @default never */
@@ -35,7 +35,7 @@ export class FrameReader {
   #isClosed = false
 
   /** @param onFrame - gets each frame without its length, as a view that is valid during the call */
-  constructor (onFrame: (frame: Buffer) => void, { arrivals = new Arrivals(systemClock), onLeftOut = () => {}, isEnough = () => false }: FrameReaderOptions = {}) {
+  constructor (onFrame: (frame: Buffer) => void, { arrivals = new IncomingValues(systemClock), onLeftOut = () => {}, isEnough = () => false }: FrameReaderOptions = {}) {
     this.#onWhole = onFrame
     this.#onLeftOut = onLeftOut
     this.#isEnough = isEnough
@@ -169,9 +169,9 @@ const CERTAIN_BYTES = 8 * 1024 * 1024
 export const NO_ROOM = Symbol('no room')
 
 export class Assembly {
-  readonly #arrivals: Arrivals
+  readonly #arrivals: IncomingValues
   /** Undefined: there is no frame, or it is left out. */
-  #arrival: Arrival | undefined
+  #arrival: IncomingValue | undefined
   #frame: Buffer = NOTHING
   #held = 0
   /** Bytes that have to follow. */
@@ -180,7 +180,7 @@ export class Assembly {
   #isToTell = false
 
   /** @param arrivals - on all streams of the node */
-  constructor (arrivals: Arrivals) {
+  constructor (arrivals: IncomingValues) {
     this.#arrivals = arrivals
   }
 

@@ -58,7 +58,7 @@ export const RATES = {
 export type RateName = keyof typeof RATES
 
 /** What travels in a frame behind its type and id. */
-export interface Content<T> {
+export interface FrameBody<T> {
   readonly type: number
   /** Longer ones are not read. @default as long as a frame may be */
   readonly maxBytes?: number
@@ -71,12 +71,12 @@ export interface Content<T> {
 }
 
 /** A kind of request. */
-export interface Message<Question, Answer> extends Content<Question> {
+export interface Message<Question, Answer> extends FrameBody<Question> {
   /** As metrics call it. */
   readonly name: string
   /** The protocol 1.`minor` has it. */
   readonly minor: Minor
-  readonly answer: Content<Answer>
+  readonly answer: FrameBody<Answer>
   /** What a peer is asked in its place that speaks 1.0.0. @default nothing: the call is rejected */
   readonly instead?: Message<Question, unknown>
   /**
@@ -105,7 +105,7 @@ export interface Message<Question, Answer> extends Content<Question> {
 // ---- answers ----
 
 /** That it was done. @param what - one number, and what it means */
-function done<T> (toNumber: (value: T) => number, of: (code: number) => T): Content<T> {
+function done<T> (toNumber: (value: T) => number, of: (code: number) => T): FrameBody<T> {
   return {
     type: 131,
     write: (fields, value) => { fields.u32(toNumber(value) >>> 0) },
@@ -122,7 +122,7 @@ const WHETHER = done<boolean>(Number, code => code === 1)
 const MAX_MISSED_BYTES = 16 * 1024 * 1024
 
 /** What does not fit into a frame, or is more than a log of removals holds, is everything. */
-export const MISSED: Content<Announced[] | 'all'> = {
+export const MISSED: FrameBody<Announced[] | 'all'> = {
   type: 133,
   maxBytes: MAX_MISSED_BYTES,
   write: (fields, missed) => {
@@ -146,7 +146,7 @@ export const MISSED: Content<Announced[] | 'all'> = {
 }
 
 /** The answer to a kind that protocol 1.0.0 does not have. */
-export function answer<T> (write: Content<T>['write'], read: Content<T>['read'], maxBytes?: number): Content<T> {
+export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read'], maxBytes?: number): FrameBody<T> {
   return { type: 134, write, read, ...(maxBytes === undefined ? {} : { maxBytes }) }
 }
 
@@ -666,7 +666,7 @@ export const PROBE: Message<string, Probed> = {
 // ---- to bytes and back ----
 
 /** @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is written then */
-export function writeFrame<T> (frames: FrameWriter, id: number, content: Content<T>, value: T): void {
+export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBody<T>, value: T): void {
   frames.frame(content.type, id, ...partsOf(content, value))
 }
 
@@ -676,7 +676,7 @@ export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: nu
   return { ...message, write: () => parts }
 }
 
-function partsOf<T> (content: Content<T>, value: T, bytes?: number): readonly Uint8Array[] {
+function partsOf<T> (content: FrameBody<T>, value: T, bytes?: number): readonly Uint8Array[] {
   const fields = new FieldWriter(bytes)
   const rest = content.write(fields, value)
   if (rest === undefined) return [fields.bytes]
@@ -684,7 +684,7 @@ function partsOf<T> (content: Content<T>, value: T, bytes?: number): readonly Ui
 }
 
 /** @throws ProtocolViolationError when the frame is not exactly that */
-export function readFrame<T> (content: Content<T>, frame: Buffer): T {
+export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
   const { type, maxBytes = Infinity } = content
   if (typeOf(frame) !== type) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
   const bytes = frame.length - HEAD_BYTES

@@ -3,13 +3,13 @@
 import { MAX_COPIES_BYTES } from '../constants.js'
 import { ttlCode } from './frames.js'
 import type { Memory } from '../cache/arena.js'
-import type { PackedValues as Packed } from '../cache/estate.js'
+import type { ValuePacker } from '../cache/estate.js'
 
 /** Of a value, beside key, tags and bytes. */
 const HEAD_BYTES = 19
 const ASCII_END = 128
 
-export class PackedValues implements Packed {
+export class PackedValues implements ValuePacker {
   count = 0
   readonly #buffer = Buffer.allocUnsafeSlow(MAX_COPIES_BYTES)
   readonly #view = new DataView(this.#buffer.buffer)

@@ -8,10 +8,10 @@ export class Rooms {
   /** For what waits to be sent. */
   readonly outgoing = new Room(MAX_ALL_LONG_BYTES)
   /** For what is being put together. */
-  readonly incoming: Arrivals
+  readonly incoming: IncomingValues
 
   constructor (clock: Clock) {
-    this.incoming = new Arrivals(clock)
+    this.incoming = new IncomingValues(clock)
   }
 }
 
@@ -50,7 +50,7 @@ export class Room {
 // The large values that a node puts together at a time, on all its streams. Where there is no room for one more, those make
 // way that come too slowly: otherwise a peer that announces values and never sends them would keep out everybody else's.
 /** A value that was admitted. */
-export class Arrival {
+export class IncomingValue {
   readonly #clock: Clock
   /** When it is too slow, unless more has come by then. */
   #lateAt: number
@@ -76,11 +76,11 @@ export class Arrival {
   }
 }
 
-export class Arrivals {
+export class IncomingValues {
   readonly #clock: Clock
   readonly #room: Room
   /** The oldest first. */
-  readonly #underWay = new Set<Arrival>()
+  readonly #underWay = new Set<IncomingValue>()
 
   /** @param most - bytes */
   constructor (clock: Clock, most = MAX_ALL_INCOMING_BYTES) {
@@ -98,7 +98,7 @@ export class Arrivals {
    * @param onMakeWay - it has no room any more
    * @returns undefined = there is no room
    */
-  admit (bytes: number, onMakeWay: () => void): Arrival | undefined {
+  admit (bytes: number, onMakeWay: () => void): IncomingValue | undefined {
     for (const arrival of this.#underWay) {
       if (this.#room.has(bytes)) break
       if (arrival.isLate) arrival.makeWay()
@@ -106,7 +106,7 @@ export class Arrivals {
     if (!this.#room.has(bytes)) return undefined
     this.#room.take(bytes)
     const end = (): void => { if (this.#underWay.delete(arrival)) this.#room.give(bytes) }
-    const arrival: Arrival = new Arrival(this.#clock, end, () => {
+    const arrival: IncomingValue = new IncomingValue(this.#clock, end, () => {
       end()
       onMakeWay()
     })

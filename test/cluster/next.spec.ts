@@ -14,7 +14,7 @@ import { createTestCluster, type TestCluster } from '../../src/testing/index.js'
 import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
-import type { CacheHandler, CacheControl, Found, UseCacheEntry } from '../../src/next/cache-handler.js'
+import type { NextCacheHandler, CacheControl, FoundPage, UseCacheEntry } from '../../src/next/cache-handler.js'
 import type { UseCacheHandler } from '../../src/next/use-cache-handler.js'
 
 const PAGE = { kind: 'APP_PAGE', isFallback: false }
@@ -22,7 +22,7 @@ const FOR_EVER: CacheControl = { revalidate: false, expire: 31_536_000 }
 const TAGS = 'x-next-cache-tags'
 
 interface Instance {
-  request (build?: string): CacheHandler
+  request (build?: string): NextCacheHandler
   use: UseCacheHandler
 }
 
@@ -40,7 +40,7 @@ const WEEK = 7 * 24 * 3_600_000
 
 /** As Next.js reckons, by a clock that does not follow the system's. */
 const nextNow = (): number => performance.timeOrigin + performance.now()
-const isOld = (found: Found | null): boolean => typeof found?.cacheControl?.revalidate === 'number' && found.lastModified + found.cacheControl.revalidate * 1_000 < nextNow()
+const isOld = (found: FoundPage | null): boolean => typeof found?.cacheControl?.revalidate === 'number' && found.lastModified + found.cacheControl.revalidate * 1_000 < nextNow()
 
 function made (text: string, more: Partial<UseCacheEntry> = {}): UseCacheEntry {
   return { value: new Blob([text]).stream(), tags: [], stale: 300, timestamp: nextNow(), expire: 3_600, revalidate: 900, ...more }
@@ -50,7 +50,7 @@ async function textOf (found: UseCacheEntry | undefined): Promise<string | undef
   return found === undefined ? undefined : await new Response(found.value).text()
 }
 
-const htmlOf = (found: Found | null): unknown => (found?.value as { html?: string } | null | undefined)?.html
+const htmlOf = (found: FoundPage | null): unknown => (found?.value as { html?: string } | null | undefined)?.html
 
 describe('groupcache/next', () => {
   let cluster: TestCluster
@@ -208,7 +208,7 @@ describe('groupcache/next', () => {
   })
 
   it('waits longer for a page where others of its route have taken longer', async () => {
-    const slow = async (key: string): Promise<[Found | null, Found | null]> => {
+    const slow = async (key: string): Promise<[FoundPage | null, FoundPage | null]> => {
       const first = a.request().get(key, PAGE)
       await first
       const second = b.request().get(key, PAGE)
@@ -223,11 +223,11 @@ describe('groupcache/next', () => {
 
   it('does not replace a page by what was begun before it, or by the one before it', async () => {
     await render(a, '/kept', 'old', [], { revalidate: 0.001 })
-    let previous: Found | null = null
+    let previous: FoundPage | null = null
     await until(async () => isOld(previous = await a.request().get('/kept', PAGE)))
     await b.request().set('/kept', page('new'), { cacheControl: FOR_EVER })
     // where a page cannot be made anew, Next.js does this
-    await a.request().set('/kept', (previous as Found | null)?.value ?? null, { cacheControl: { revalidate: 3 } })
+    await a.request().set('/kept', (previous as FoundPage | null)?.value ?? null, { cacheControl: { revalidate: 3 } })
     expect(htmlOf(await b.request().get('/kept', PAGE))).to.equal('new')
     expect(await a.request().get('/late', PAGE)).to.equal(null)
     const begun = Date.now()

@@ -2,7 +2,7 @@
 
 import { ProtocolViolationError } from '../../src/errors.js'
 import { Account } from '../../src/peer/account.js'
-import { Answers, Responder } from '../../src/peer/responder.js'
+import { Answerers, Responder } from '../../src/peer/responder.js'
 import { CATCH_UP, FORGET, PROBE, REMOVE, SET } from '../../src/wire/messages.js'
 import { plain } from './asking-end.js'
 import { FakeClock } from './fake-clock.js'
@@ -19,7 +19,7 @@ export interface AnsweringEnd {
   clock: FakeClock
   log: FakeLog
   responder: Responder
-  answers: Answers
+  answers: Answerers
   /** How often it has closed. */
   closed: () => number
 }
@@ -35,7 +35,7 @@ export interface Handlers {
 }
 
 /** Answers of a member that has every key in memory, the key being the value, unless `handlers` has something else. */
-export function answersOf (handlers: Partial<Handlers> = {}): Answers {
+export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
   const { get, remove, forget, set, probe, catchUp }: Handlers = {
     get: (_peer, _group, key) => plain(Buffer.from(key)),
     remove: () => Promise.resolve(0),
@@ -45,7 +45,7 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answers {
     probe: () => Promise.resolve('answers'),
     ...handlers
   }
-  return new Answers(get)
+  return new Answerers(get)
     .on(REMOVE, (peer, { ticket, removal, hop }) => remove(peer, ticket, removal, hop))
     .on(FORGET, (peer, { ticket, removal }) => forget(peer, ticket, removal))
     .on(SET, (peer, { ticket, replacement, hop }) => set(peer, ticket, replacement, hop))
@@ -54,11 +54,11 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answers {
 }
 
 /** Of a peer called 'far'. */
-export function startAnsweringEnd (handler: Partial<Handlers> | Answers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
+export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
   const log = fakeLog()
   let closed = 0
   const account = new Account(clock)
-  const answers = handler instanceof Answers ? handler : answersOf(handler)
+  const answers = handler instanceof Answerers ? handler : answersOf(handler)
   const responder = new Responder({
     stream: stream.stream,
     peer: 'far',

@@ -10,7 +10,7 @@ import { Cancellation } from '../../src/flight/abort-signal.js'
 import { CacheGroup } from '../../src/group/cache-group.js'
 import { GroupHandle } from '../../src/group/group-handle.js'
 import { groupSettings } from '../../src/group/settings.js'
-import { Answers } from '../../src/peer/responder.js'
+import { Answerers } from '../../src/peer/responder.js'
 import { isMoved, toKeep } from '../../src/wire/ask.js'
 import { FoundValues } from '../../src/wire/found-values.js'
 import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
@@ -379,9 +379,9 @@ export class GroupNode implements Peers {
   }
 
   /** What it does for the others. */
-  #answers (): Answers {
+  #answers (): Answerers {
     const { coherence } = this
-    return new Answers(() => undefined)
+    return new Answerers(() => undefined)
       .on(REMOVE, (_peer, { ticket, removal, hop }) => coherence.serveRemove(ticket, removal, hop))
       .on(EXPIRE, (_peer, { ticket, removal, hop }) => coherence.serveRemove(ticket, removal, hop))
       .on(SET_IN_FORMAT, (_peer, { ticket, replacement, hop }) => coherence.serveSet(ticket, replacement, hop))

@@ -6,7 +6,7 @@ import { answersOf } from './answering-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
-import type { Answers } from '../../src/peer/responder.js'
+import type { Answerers } from '../../src/peer/responder.js'
 import type { Handlers } from './answering-end.js'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 
@@ -15,7 +15,7 @@ export const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTf
 
 interface RpcEnd {
   network: Network
-  answers: Answers
+  answers: Answerers
   /** Both ends of each stream that it opened, its own first. */
   streams: Array<[FakeStream, FakeStream]>
   /** Peers it cut all connections to. */

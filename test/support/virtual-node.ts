@@ -4,10 +4,10 @@ import { TIMINGS } from '../../src/membership/detector.js'
 import { Membership } from '../../src/membership/membership.js'
 import { Reach } from '../../src/membership/reach.js'
 import type { MemberRecord } from '../../src/membership/member-record.js'
-import type { MembershipInit } from '../../src/membership/membership.js'
+import type { MembershipParts } from '../../src/membership/membership.js'
 import type { VirtualNetwork } from './virtual-network.js'
 
-type Transport = MembershipInit['transport']
+type Transport = MembershipParts['transport']
 type Outcome = Awaited<ReturnType<Transport['connect']>>
 
 /** Milliseconds that a dial into nowhere takes. */

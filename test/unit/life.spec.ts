@@ -1,18 +1,18 @@
 // Starts and stops that come at any time, from the node and from the application.
 
 import { expect } from 'chai'
-import { Life } from '../../src/groupcache.js'
+import { Lifecycle } from '../../src/groupcache.js'
 import { settled } from '../support/fake-clock.js'
 
 /** Each step takes until it is told to be over. */
-function start (): { life: Life, steps: string[], over: (step: string) => Promise<void> } {
+function start (): { life: Lifecycle, steps: string[], over: (step: string) => Promise<void> } {
   const steps: string[] = []
   const open = new Map<string, () => void>()
   const step = (name: string) => () => {
     steps.push(name)
     return new Promise<void>(resolve => { open.set(name, resolve) })
   }
-  const life = new Life({ listen: step('listen'), join: step('join'), leave: step('leave'), end: step('end') })
+  const life = new Lifecycle({ listen: step('listen'), join: step('join'), leave: step('leave'), end: step('end') })
   return {
     life,
     steps,

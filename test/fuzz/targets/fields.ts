@@ -6,7 +6,7 @@ import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
 import { DIGEST, readFrame, writeFrame } from '../../../src/wire/messages.js'
 import type { FrameWriter } from '../../../src/wire/frame-writer.js'
-import type { Content } from '../../../src/wire/messages.js'
+import type { FrameBody } from '../../../src/wire/messages.js'
 import type { Target } from '../target.js'
 
 /** Reads a frame, and returns what writes it. */
@@ -16,7 +16,7 @@ const bare = (type: typeof FrameType.cancel | typeof FrameType.miss): [number, W
   readBare(frame)
   return frames => { frames.bare(type, id) }
 }]
-const way = <T>(content: Content<T>, isOpen = false): [number, Way] => [content.type, (frame, id) => {
+const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [content.type, (frame, id) => {
   const value = readFrame(content, frame)
   return isOpen ? undefined : frames => { writeFrame(frames, id, content, value) }
 }]

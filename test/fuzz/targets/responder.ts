@@ -11,7 +11,7 @@ import { cut, mutated, shuffled } from '../mutate.js'
 import { InvariantError, checkRefusal, must } from '../target.js'
 import { Random } from '../random.js'
 import { KINDS, bytesOf, sent, writeAnswer, writeRequest } from './valid-frames.js'
-import { Answers } from '../../../src/peer/responder.js'
+import { Answerers } from '../../../src/peer/responder.js'
 import { CATCH_UP, PING } from '../../../src/wire/messages.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 import type { SeenFrame } from '../../support/fake-stream.js'
@@ -95,7 +95,7 @@ function judge ({ stream, log, closed }: AnsweringEnd): Verdict {
 }
 
 /** A handler that answers at once, later, not at all, or fails. */
-function handler (ways: readonly number[], held: Array<() => void>): Answers {
+function handler (ways: readonly number[], held: Array<() => void>): Answerers {
   let turn = 0
   const answer = <T>(value: T, mayWait = true): T | Promise<T> => {
     switch (ways[turn++ % ways.length] ?? 0) {
@@ -106,7 +106,7 @@ function handler (ways: readonly number[], held: Array<() => void>): Answers {
       default: return mayWait ? Promise.reject(new LoadError({ group: 'g', key: 'k', cause: new Error('it failed') })) : value
     }
   }
-  const answers = new Answers((_peer, _group, key, _ask, caller) => {
+  const answers = new Answerers((_peer, _group, key, _ask, caller) => {
     caller.whenAborted(() => {})
     return answer(key === '' ? undefined : plain(Buffer.from(key)))
   })

@@ -10,7 +10,7 @@ import { mutated } from '../mutate.js'
 import { InvariantError, must } from '../target.js'
 import type { StandaloneGroupcache } from '../../../src/index.js'
 import type { DoorApp } from '../../../src/side-door/side-door.js'
-import type { Ask } from '../../../src/side-door/origin.js'
+import type { AskOrigin } from '../../../src/side-door/origin.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
@@ -164,7 +164,7 @@ class Doors {
     return status < 400 ? 'accepted' : 'refused'
   }
 
-  #answer (): Awaited<ReturnType<Ask>> {
+  #answer (): Awaited<ReturnType<AskOrigin>> {
     const { status, headers, body } = this.#origin ?? { status: 500, headers: [], body: new Uint8Array(0) }
     return { status, headers: plainHeaders(headers), body: Readable.from([204, 205, 304].includes(status) ? [] : [body]) }
   }

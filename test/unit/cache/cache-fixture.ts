@@ -7,7 +7,7 @@ import { messagePack } from '../../../src/codec/message-pack.js'
 import { hash32 } from '../../../src/ring/hash-ring.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { Content } from '../../../src/cache/group-memory.js'
-import type { Ring } from '../../../src/cache/lease.js'
+import type { NewRing } from '../../../src/cache/lease.js'
 import type { Codec } from '../../../src/interface/group.js'
 
 /** Of copies. */
@@ -83,12 +83,12 @@ function note (key: string): string {
 }
 
 /** The owners of places on the ring, by the keys that are there. */
-function ownerAt (owner: (key: string) => string | undefined): Ring['ownerAt'] {
+function ownerAt (owner: (key: string) => string | undefined): NewRing['ownerAt'] {
   return place => owner(stored.get(place) as string)
 }
 
 /** A ring on which this member is `self`. */
-export function ring (owner: (key: string) => string | undefined, lease: (id: string) => Lease | undefined = () => undefined): Ring {
+export function ring (owner: (key: string) => string | undefined, lease: (id: string) => Lease | undefined = () => undefined): NewRing {
   return { self: 'self', members: ['self', 'other', 'third'], ownerAt: ownerAt(owner), heirs: new Map(), lease, hasLeft: () => false, isTold: () => undefined }
 }
 

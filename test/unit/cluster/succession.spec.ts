@@ -6,11 +6,11 @@ import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, D, record, viewOf } from './view-fixture.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Place, SuccessionInit } from '../../../src/cluster/succession.js'
+import type { RingPlace, SuccessionInit } from '../../../src/cluster/succession.js'
 import type { View } from '../../../src/cluster/view.js'
 import type { ClusterAge } from '../../../src/wire/messages.js'
 
-interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: Place[], peers: { standstill: number } }
+interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPlace[], peers: { standstill: number } }
 
 /** Of a member that nobody has named. */
 const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => record(id, { name: id, app: 'shop', ...rest })
@@ -19,7 +19,7 @@ const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => 
 function start (answer: (question: string) => boolean, isFlexible = true, age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'): Fixture {
   const clock = new FakeClock()
   const view = viewOf(A)
-  const taken: Place[] = []
+  const taken: RingPlace[] = []
   /** Milliseconds until they answer. */
   const peers = { standstill: 0 }
   const peer = (id: string): object => ({

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { multiaddr } from '@multiformats/multiaddr'
-import { Introductions } from '../../../src/discovery/mdns.js'
+import { FoundPeers } from '../../../src/discovery/mdns.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
 import type { FakeContext } from '../../support/fake-context.js'
@@ -8,10 +8,10 @@ import type { FakeContext } from '../../support/fake-context.js'
 /** The context's own id sorts before this one, and after that. */
 const [HIGHER, LOWER] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWBmAwcd4PJNJvfV89HwE48nwkRmAgo8Vy3uQEyNNHBox2']
 
-function setUp (connect?: (address: string) => void | Promise<void>): FakeContext & { clock: FakeClock, introductions: Introductions, found: (...addresses: string[]) => void } {
+function setUp (connect?: (address: string) => void | Promise<void>): FakeContext & { clock: FakeClock, introductions: FoundPeers, found: (...addresses: string[]) => void } {
   const clock = new FakeClock()
   const fake = fakeContext(connect)
-  const introductions = new Introductions(fake.context, clock)
+  const introductions = new FoundPeers(fake.context, clock)
   return { ...fake, clock, introductions, found: (...addresses) => { introductions.found(addresses.map(address => multiaddr(address))) } }
 }
 

@@ -27,7 +27,7 @@ describe('what a node notices of gets', () => {
     const waits = new Waits()
     let timed = 0
     for (let i = 0; i < 100_000; i++) {
-      if (!waits.isDue(i / 100)) continue
+      if (!waits.countAndSample(i / 100)) continue
       timed++
       waits.add(i % 2 === 0 ? 1 : 100)
     }

@@ -66,7 +66,7 @@ describe('accusers', () => {
 
   it('are heard 32 times and twice per member in ten seconds, each one counted apart', async () => {
     const { clock, accusers } = start()
-    const heard = (id: string): number => Array.from({ length: 200 }, () => accusers.mayAccuse(id, 20)).filter(Boolean).length
+    const heard = (id: string): number => Array.from({ length: 200 }, () => accusers.admitAccusation(id, 20)).filter(Boolean).length
     expect(maxAccusations(20)).to.equal(72)
     expect([heard('a'), heard('b'), heard('a')]).to.deep.equal([72, 72, 0])
     await clock.advance(ACCUSATION_WINDOW - 1)
@@ -88,12 +88,12 @@ describe('accusers', () => {
 
   it('that left are forgotten', () => {
     const { accusers } = start()
-    for (let i = 0; i < 40; i++) accusers.mayAccuse('a', 1)
-    expect(accusers.mayAccuse('a', 1)).to.equal(false)
+    for (let i = 0; i < 40; i++) accusers.admitAccusation('a', 1)
+    expect(accusers.admitAccusation('a', 1)).to.equal(false)
     accusers.forget('a')
-    expect(accusers.mayAccuse('a', 1)).to.equal(true)
-    for (let i = 0; i < 40; i++) accusers.mayAccuse('a', 1)
+    expect(accusers.admitAccusation('a', 1)).to.equal(true)
+    for (let i = 0; i < 40; i++) accusers.admitAccusation('a', 1)
     accusers.clear()
-    expect(accusers.mayAccuse('a', 1)).to.equal(true)
+    expect(accusers.admitAccusation('a', 1)).to.equal(true)
   })
 })

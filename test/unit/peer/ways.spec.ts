@@ -24,7 +24,7 @@ function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent
     dialler: { openStream: direct, get isCrowded () { return isCrowded() } },
     reach: {
       way: () => undefined,
-      isApart: (id, via) => { apart.push(`${id} ${via}`) },
+      noteApart: (id, via) => { apart.push(`${id} ${via}`) },
       hearers: async function * () {
         yield * heardBy
         return hearsay

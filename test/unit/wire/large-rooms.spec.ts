@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { ARRIVAL_PATIENCE, MAX_ALL_LONG_BYTES, SLOWEST_ARRIVAL } from '../../../src/constants.js'
 import { OverloadedError } from '../../../src/errors.js'
-import { Arrivals, Room, leftOut } from '../../../src/wire/rooms.js'
+import { IncomingValues, Room, leftOut } from '../../../src/wire/rooms.js'
 import { Assembly, FrameReader, NO_ROOM } from '../../../src/wire/frame-reader.js'
 import { FrameWriter } from '../../../src/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, PIECE_BYTES, Status, readFailure, failedFrame, idOf, typeOf } from '../../../src/wire/frames.js'
@@ -85,7 +85,7 @@ describe('the room for large values that are put together', () => {
   }
 
   it('is shared by all streams of a node; one for which there is none is left out and said to be, and the next one comes', () => {
-    const arrivals = new Arrivals(new FakeClock(), 3 * MIB)
+    const arrivals = new IncomingValues(new FakeClock(), 3 * MIB)
     const seen: string[] = []
     const reader = (name: string): FrameReader => new FrameReader(frame => { seen.push(`${name} got ${idOf(frame)}`) }, { arrivals, onLeftOut: id => { seen.push(`${name} left out ${id}`) } })
     const [one, two] = [reader('one'), reader('two')]
@@ -100,7 +100,7 @@ describe('the room for large values that are put together', () => {
   })
 
   it('is free again when a stream is lost, and what still comes on it takes none', () => {
-    const arrivals = new Arrivals(new FakeClock(), 3 * MIB)
+    const arrivals = new IncomingValues(new FakeClock(), 3 * MIB)
     const reader = new FrameReader(() => {}, { arrivals })
     const value = bytes(1, 2)
     reader.push(value.subarray(0, MIB))
@@ -112,7 +112,7 @@ describe('the room for large values that are put together', () => {
   })
 
   it('keeps to the rules for parts of a value that is left out', () => {
-    const arrivals = new Arrivals(new FakeClock(), MIB)
+    const arrivals = new IncomingValues(new FakeClock(), MIB)
     arrivals.admit(1, () => {})
     const assembly = new Assembly(arrivals)
     const left = 2 * MIB
@@ -125,7 +125,7 @@ describe('the room for large values that are put together', () => {
     const LENGTH = 2 * MIB
     const start = () => {
       const clock = new FakeClock()
-      const arrivals = new Arrivals(clock, 3 * MIB)
+      const arrivals = new IncomingValues(clock, 3 * MIB)
       const [slow, other] = [new Assembly(arrivals), new Assembly(arrivals)]
       let left = LENGTH - PIECE_BYTES
       const goOn = (): unknown => {

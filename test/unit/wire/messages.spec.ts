@@ -8,7 +8,7 @@ import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../src/wire/frames.js'
 import { written } from '../../support/fake-stream.js'
 import { thrownBy } from '../../support/thrown.js'
 import { CATCH_UP, FIGURES, FORGET, MISSED, PROBE, REMOVE, SET, SET_IN_FORMAT, readFrame, writeFrame } from '../../../src/wire/messages.js'
-import type { Content } from '../../../src/wire/messages.js'
+import type { FrameBody } from '../../../src/wire/messages.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
 import type { Figures, GroupFigures } from '../../../src/wire/figures.js'
 import type { Announced, Hop, Removal, Replacement } from '../../../src/wire/removal.js'
@@ -98,7 +98,7 @@ describe('frames of removals', () => {
           rest.splice(at % (rest.length + 1), change === 'insert' ? 0 : 1, ...(change === 'delete' ? [] : [byte]))
           return Uint8Array.from(rest)
         }))
-    const rewrite = <T>(content: Content<T>) => (bytes: Uint8Array): void => {
+    const rewrite = <T>(content: FrameBody<T>) => (bytes: Uint8Array): void => {
       const frame = Buffer.from([content.type, 0, 0, 0, 1, ...bytes])
       const frames = new FrameWriter()
       const err = thrownBy(() => { writeFrame(frames, 1, content, readFrame(content, frame)) })
