@@ -33,22 +33,22 @@ export interface AdmissionInit {
   isOther: (record: MemberRecord) => boolean
   /** A peer was reached and belongs to the cluster. */
   admit: (record: MemberRecord, byUser: boolean) => void
-  /** A member is to leave this node's ring. */
+  /** Removes a member from this node's ring. */
   expel: (id: string) => void
-  /** A member, or this node, has answered at an address that is none of its own: others may answer there next time. @default nobody is told */
+  /** A member, or this node, has answered at an address that it does not list as its own: others may answer there next time. @default nobody is told */
   onElsewhere?: ((address: Multiaddr, id: string) => void) | undefined
 }
 
 export class Admission {
   readonly #init: AdmissionInit
-  /** By address, so that a peer that is found several times at once is dialled once. */
+  /** Dials under way, by address, so that a peer that is found several times at once is dialled once. */
   readonly #underWay = new Map<string, Promise<PeerId>>()
-  /** Who answered at an address, as the address was given. If that one was disconnected since, there may be another one, or it may have started again with another weight. At most MAX_MEMBERS. */
+  /** The peer that answered at each address, as given. After a disconnect `isStill` is false: another peer may be there, or the same one with another weight. At most MAX_MEMBERS. */
   readonly #answeredAt = new Map<string, { readonly id: string, isStill: boolean }>()
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
   /** Lists are applied one after the other: each replaces the one before. */
   readonly #lists = new Concurrency(1)
-  /** How many were removed so far, and when that was each time, by that count. At most MAX_MEMBERS. */
+  /** Counts removals of peers. `#removedAt` holds the count at each peer's last removal, for at most MAX_MEMBERS peers. */
   #removals = 0
   readonly #removedAt = new Map<string, number>()
 
@@ -65,7 +65,7 @@ export class Admission {
     return id
   }
 
-  /** Looks who answers at an address now, whoever did before. @returns this node's id where it was this node */
+  /** Dials an address to see which peer answers now, even if one has answered before. @returns this node's id where it was this node */
   async lookAgain (address: Multiaddr): Promise<PeerId> {
     this.#checkOpen()
     return this.#admit(address, { byUser: false })
@@ -77,7 +77,7 @@ export class Admission {
       throw new InvalidParametersError(`peers: expected an iterable of multiaddrs, got ${show(peers)}`)
     }
     this.#checkOpen()
-    // as it is now, whatever becomes of it while it waits for its turn
+    // a copy: the caller may change the list while it waits for its turn
     const list = [...peers]
     await this.#lists.run(() => this.#replace(list, keep))
   }
@@ -104,7 +104,7 @@ export class Admission {
     this.#init.expel(id)
   }
 
-  /** A peer may be elsewhere when it is back, and another one where it was. */
+  /** Marks a peer's addresses as uncertain: it may come back elsewhere, and another peer may take its address. */
   disconnected (id: string): void {
     for (const answerer of this.#answeredAt.values()) if (answerer.id === id) answerer.isStill = false
   }
@@ -113,7 +113,7 @@ export class Admission {
    * The id of a peer that is named by its id or by an address, which may lack the id.
    *
    * @returns undefined for an address that is neither ours nor a member's
-   * @throws InvalidParametersError for what is neither
+   * @throws InvalidParametersError if `peer` is neither a peer id nor an address
    */
   idOf (peer: string | PeerId | Multiaddr): string | undefined {
     if (isPeerId(peer)) return peer.toString()
@@ -131,7 +131,7 @@ export class Admission {
   }
 
   #admit (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
-    // who brings a signal does so for itself: its abort is not to fail the others
+    // a caller with a signal gets a dial of its own: its abort must not fail other callers
     if (options.signal !== undefined) return this.#reach(address, options)
     const text = `${options.byUser ?? true} ${address.toString()}`
     const underWay = this.#underWay.get(text)
@@ -165,12 +165,12 @@ export class Admission {
       if (signal?.aborted === true || err instanceof HandshakeRefusedError || (err instanceof NotStartedError && !this.#init.isOpen())) throw err
       // an address of ours that only dialling could tell, a DNS name for example
       if (isOfSelf(err)) {
-        // in manual mode lists are gone through again and again; behind a name there may be another one next time
+        // in manual mode lists are gone through again and again; a DNS name may lead to another peer next time
         if (!isName(address)) putLast(this.#answeredAt, address.toString(), { id: this.#init.self.toString(), isStill: true }, MAX_MEMBERS)
         this.#noteWhere(address, address, this.#init.self.toString(), this.#init.ownAddresses().map(String))
         return this.#init.self
       }
-      // it may be a member by now, by what it has said on that connection
+      // the peer may be a member by now, through what it has sent on that connection
       const member = connection === undefined ? undefined : this.#init.view.get(connection.remotePeer.toString())
       if (member !== undefined && connection !== undefined) this.#noteWhere(address, connection.remoteAddr, member.peerId.toString(), member.multiaddrs.map(String))
       const failure = new PeerUnreachableError(address.toString(), this.#explain(err, connection), err)
@@ -180,7 +180,7 @@ export class Admission {
     }
   }
 
-  /** @param where - the address that was dialled, with a name in it resolved @param addresses - where the one that answered says that it listens */
+  /** @param where - the address that was dialled, with a name in it resolved @param addresses - where the peer that answered says that it listens */
   #noteWhere (address: Multiaddr, where: Multiaddr, id: string, addresses: readonly string[]): void {
     const isItsOwn = addresses.some(own => own === where.toString() || own.startsWith(`${withoutPeer(where)}/p2p/`) || own === withoutPeer(where))
     if (peerIdIn(address) === undefined && !isItsOwn) this.#init.onElsewhere?.(address, id)
@@ -218,7 +218,7 @@ export class Admission {
   #explain (err: unknown, connection: Connection | undefined): string {
     if (err instanceof Error && err.name === 'UnsupportedProtocolError') return `it is no member of cluster "${this.#init.cluster}" of a version that this node speaks`
     if (err instanceof Error && err.name === 'TimeoutError') return 'it did not answer in time'
-    // whom the other side's `allow` does not list, it cuts off after the handshake, without a word
+    // the other side cuts off a peer that its `allow` does not list after the handshake, and gives no reason
     if (connection !== undefined && connection.status !== 'open') {
       return `it ended the connection right after the handshake; where it has an \`allow\` list, that has to name this node, ${this.#init.self.toString()}: ${messageOf(err)}`
     }
@@ -239,7 +239,7 @@ interface AdmissionOutcome {
   error?: Error
 }
 
-/** Also where a name led to this node among others, none of which answered. */
+/** Whether a dial failed because it led to this node. Also true if a DNS name led to this node and to others, none of which answered. */
 function isOfSelf (err: unknown): boolean {
   if (err instanceof AggregateError) return err.errors.some(isOfSelf)
   return err instanceof Error && err.name === 'InvalidPeerIdError' && err.message.includes('dial self')
@@ -259,7 +259,7 @@ export interface KnownPeersInit {
   isConnected: (peer: PeerId) => boolean
 }
 
-/** Whom discovery need not look after. */
+/** Tells discovery which peers it need not dial. */
 export class KnownPeers {
   readonly #init: KnownPeersInit
 
@@ -268,7 +268,7 @@ export class KnownPeers {
   }
 
   /**
-   * There is nothing to be done about a peer that is a member, or that the user removed. With gossip the membership
+   * Discovery can ignore a peer that is a member, or that the user removed. With gossip the membership
    * connects to members, at leisure; fifty nodes that each dialled all others at once would drown in handshakes.
    */
   isSettled (peer: PeerId): boolean {
@@ -278,7 +278,7 @@ export class KnownPeers {
     return isManual ? isConnected(peer) : view.get(id) !== undefined
   }
 
-  /** Whose an address is: this node's, or of a member, connected or soon to be, or of one that the user removed; undefined = nobody knows. */
+  /** 'own' = this node's address; 'known' = that of a member, connected or soon to be, or of a peer that the user removed; undefined = unknown. */
   whose (address: Multiaddr): Whose | undefined {
     const { view, roster, admission } = this.#init
     const id = admission.idOf(address)
@@ -322,7 +322,7 @@ export class ManualMembers {
     return this.#members.get(id)
   }
 
-  /** Nobody tells this node when the member begins a group, so that it is taken to have each. */
+  /** Adds or updates a member. This node never hears when the member begins a group, so it takes the member to have every group. */
   add (told: MemberRecord): void {
     const { app: _app, groups: _groups, ...place } = told
     const record = describedBy(place, told)
@@ -344,13 +344,13 @@ const KEPT_ALIVE_EVERY = 5_000
 const PING_TIMEOUT = 4_000
 
 export interface KeptAliveInit {
-  /** But for this node. */
+  /** The ids of all members but this node. */
   members: () => readonly string[]
   ping: (id: string, timeout: number) => Promise<boolean>
   clock: Clock
 }
 
-/** Where nobody probes members, their connections are kept alive and watched all the same: one that is lost without a word is found before a get has to wait for it. */
+/** With manual membership nothing probes members, so this pings them. That keeps connections alive, and finds a silently lost one before a get has to wait for it. */
 export class KeptAlive {
   readonly #init: KeptAliveInit
   #timer: Timer | undefined

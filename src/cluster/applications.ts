@@ -1,4 +1,4 @@
-// Keeps apart the applications that nobody gave a cluster name: all of these are in the same cluster by default, and would load each other's values.
+// Keeps apart applications that have no cluster name: all of these are in the same cluster by default, and would load each other's values.
 
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
@@ -15,7 +15,7 @@ function packageName (folder: string): string | undefined {
     const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8').replace(/^\uFEFF/, '')) as { name?: unknown }
     return typeof name === 'string' && name !== '' ? name : undefined
   } catch {
-    // there is none, or it is none: the next one above counts
+    // the file is missing or invalid: the next package.json above counts
     return undefined
   }
 }
@@ -43,7 +43,7 @@ function fitting (name: string): string | undefined {
 
 let own: { readonly name: string | undefined } | undefined
 
-/** Of this process. PM2 starts the main script from one of its own. */
+/** The application of this process. PM2 starts the main script from a script of its own. */
 export function thisApplication (): string | undefined {
   own ??= { name: applicationOf(process.env.pm_exec_path ?? process.argv[1], process.cwd()) }
   return own.name
@@ -62,7 +62,7 @@ export class OtherApplications {
     this.#onMet = onMet
   }
 
-  /** Whether a peer is of another application, by its own record. Such a one is never a member here, whoever names it. */
+  /** Whether a peer is of another application, by its own record. Such a peer is never a member here, even if another member lists it. */
   noteIfOther ({ id, app }: MemberRecord): boolean {
     if (this.#own === undefined || app === undefined || app === this.#own) {
       this.#members.delete(id)
@@ -79,12 +79,12 @@ export class OtherApplications {
   }
 }
 
-/** What tells the group of one application from that of another: the text of its loader, by the group's name. */
+/** The source text of each group's loader, by group name. It tells one application's group from another's. */
 type Loaders = ReadonlyMap<string, string>
 
 /**
- * The caches of this process that nobody gave a cluster name, by peer id. Two of them are of one package; if groups of one name load in different
- * ways, they are of different applications all the same, and neither owns keys of the other's. Between processes that would keep an old and a
+ * The caches of this process that have no cluster name, by peer id. They all share one package; but if groups of one name load in different
+ * ways, they are of different applications all the same, and neither owns keys of the other's. Across processes, this test would keep an old and a
  * new release apart.
  */
 const here = ofProcess('caches', () => new Map<string, { readonly loaders: Loaders, readonly onChange: (group: string) => void }>())
@@ -116,7 +116,7 @@ export class CachesHere {
     if (here.has(this.#id)) this.#tell(group)
   }
 
-  /** Whether a member has another group of that name. */
+  /** Whether a member is a cache of this process with a different loader for the group. */
   isOther (member: string, group: string): boolean {
     const [mine, other] = [this.#loaders.get(group), here.get(member)?.loaders.get(group)]
     return mine !== undefined && other !== undefined && mine !== other
@@ -126,7 +126,7 @@ export class CachesHere {
     return [...here.keys()].some(id => this.isOther(id, group))
   }
 
-  /** Everybody looks, this cache included. */
+  /** Has every cache of this process, this one included, compare its loader for the group. */
   #tell (group: string): void {
     for (const { onChange } of [...here.values()]) onChange(group)
   }

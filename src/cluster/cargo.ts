@@ -1,4 +1,4 @@
-// Values of one group that go to another member in one frame. With them go the removals that they have outlived: by these the other member tells whether it knows of a later one.
+// Collects values of one group for one frame to another member, with the removals that they have outlived. From these the receiver can tell whether it knows of a later removal.
 
 import { MAX_COPIES_BYTES } from '../constants.js'
 import { MAX_COPIES } from '../wire/messages.js'
@@ -7,14 +7,14 @@ import type { Coherence } from '../coherence/coherence.js'
 import type { Copies } from '../wire/messages.js'
 import type { Ticket } from '../wire/removal.js'
 
-/** Values in one frame: a member works on them in one go. */
+/** The most values in one frame: the receiver handles them without a break. */
 const MAX_CARGO = 512
-/** Of one value in a frame, beyond its key and its bytes: far less than what is left up to where a frame is cut. */
+/** Estimated overhead of a value, beyond its key and bytes. Far less than the margin up to the size at which a frame is cut. */
 const HEAD_BYTES = 16
 
 export class Cargo {
   readonly values: SentValue[] = []
-  /** That the frame takes, about. */
+  /** The approximate size of the frame. */
   bytes = 0
   readonly #group: string
   readonly #format: string
@@ -22,7 +22,7 @@ export class Cargo {
   readonly #outlived: Coherence['takeOverCheck']['outlived']
   readonly #heard = new Set<Ticket>()
 
-  /** @param valueOf - what there is of a key, to be used in this tick */
+  /** @param valueOf - returns the value of a key, which is valid only in this tick */
   constructor (group: string, format: string, valueOf: (key: string) => SentValue | undefined, check: Pick<Coherence['takeOverCheck'], 'outlived'>) {
     this.#group = group
     this.#format = format
@@ -30,7 +30,7 @@ export class Cargo {
     this.#outlived = (...value) => check.outlived(...value)
   }
 
-  /** Adds the value of a key, as far as it is still there. @returns whether there was room for it */
+  /** Adds the value of a key, if it is still in memory. @returns whether there was room for it */
   add (key: string): boolean {
     const value = this.#valueOf(key)
     if (value === undefined) return true
@@ -42,7 +42,7 @@ export class Cargo {
     return true
   }
 
-  /** To be written in this tick. */
+  /** The frame's content. The caller must write it in this tick. */
   get content (): Omit<Copies, 'bond'> {
     return { group: this.#group, format: this.#format, heard: [...this.#heard].slice(0, MAX_COPIES), values: this.values }
   }

@@ -36,24 +36,24 @@ import type { Network } from '../peer/network.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Of the time that a probe may take, this much is for one on behalf of another member, who asks when 0.4 of it are over and has to hear in time that there was no answer. */
+/** The share of the probe timeout for a probe on behalf of another member. That member asks after 0.4 of its timeout, and must hear in time that there was no answer. */
 const PROBE_SHARE = 0.4
 
-/** The node that the member is in, and what was chosen for it. */
+/** The libp2p node that the member runs in, and the member's settings. */
 export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
   components: GroupcacheComponents
   cluster: string
-  /** What this process runs; undefined where the user named the cluster. */
+  /** The application that this process runs; undefined where the user named the cluster. */
   application: string | undefined
-  /** Somebody in reach is a member of another application's cluster that nobody named either. */
+  /** This node has met a process of another application, and neither has a cluster name. */
   onOtherApplication: (application: string) => void
   /** Two caches of this process load a group in different ways. */
   onOtherLoader: (group: string) => void
   name: string
-  /** Nobody gave it that. */
+  /** The user gave no `name`. */
   isUnnamed: boolean
   weight: number
-  /** As the user named it. */
+  /** The `zone` option. */
   zone: string | undefined
   /** When this process took its name; see {@link MemberRecord}. */
   since: number
@@ -70,7 +70,7 @@ export class Cluster {
   readonly peers: RingPeers
   readonly admission: Admission
   readonly core: RingCore
-  /** For discovery. */
+  /** Tells discovery which peers it need not dial. */
   readonly known: KnownPeers
   readonly #init: ClusterInit
   readonly #dialler: Dialler
@@ -99,7 +99,7 @@ export class Cluster {
     this.#warnings = new NetworkWarnings(init.name, init.emitWarning)
     const self = components.peerId.toString()
     const isManual = init.membership === 'manual'
-    // whom the user names is to be a member, whatever it runs
+    // a peer that the user names becomes a member, whatever it runs
     const application = isManual ? undefined : init.application
     const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone }) }
     this.#others = new OtherApplications(application, (id, other) => {
@@ -189,7 +189,7 @@ export class Cluster {
       isOther: record => this.#others.noteIfOther(record),
       admit: (record, byUser) => { this.#admit(record, byUser) },
       expel: id => { this.#expel(id) },
-      // by hand, a list of addresses says who the members are
+      // with manual membership, a list of addresses says who the members are
       onElsewhere: isManual ? undefined : (address, id) => { this.#shared.note(address, id) }
     })
     this.#shared = new SharedAddresses({
@@ -224,7 +224,7 @@ export class Cluster {
       onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
         roster.apply(change)
-        // of no use any more, but it would pass for one to a member that is there again
+        // the connection is useless now, and would be mistaken for a live one if the member came back
         if (change.kind === 'fail') this.#hangUp(change.member.id, 'it does not answer any more')
       }
     })
@@ -264,16 +264,16 @@ export class Cluster {
 
   #tellGroups (): void {
     const { groups, isStore } = this.#init
-    // who says nothing is taken to have each, also by released members
+    // a store announces no groups, so all members, also those of earlier releases, take it to have every group
     if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
   }
 
-  /** This node has a group no more, which is not among its `groups` any longer. */
+  /** This node has ended a group, which is gone from its `groups` already. */
   end (): void {
     this.#tellGroups()
   }
 
-  /** Once this node knows where it listens. @returns whether it takes part now; false = it was stopped meanwhile */
+  /** Joins the cluster once this node knows where it listens. @returns whether it takes part now; false = it was stopped meanwhile */
   async join (): Promise<boolean> {
     await this.#addresses.known()
     if (!this.#isStarted) return false
@@ -289,7 +289,7 @@ export class Cluster {
     return true
   }
 
-  /** See {@link handOver}. Once for each time that this node takes part. */
+  /** See {@link handOver}. Runs at most once after each join. */
   async handOver (limits: HandOverLimits): Promise<void> {
     if (!this.peers.isOpen || this.#gossip === undefined) return
     this.#handingOver ??= handOver({ membership: this.#gossip, core: this.core, clock: this.#init.clock }, limits)
@@ -301,11 +301,11 @@ export class Cluster {
     if (!this.peers.isOpen || this.#gossip === undefined) return
     await this.handOver(limits)
     await sayGoodbye(this.#gossip, this.#init.clock)
-    // gets are answered until stop(); only what is said of others does not matter here any more
+    // gets are answered until stop(); only news of other members no longer matters
     this.#withdraw()
   }
 
-  /** Goes without a word. */
+  /** Leaves without telling the other members. */
   abandon (): void {
     this.core.close()
     this.#withdraw()
@@ -342,7 +342,7 @@ export class Cluster {
     return (this.#gossip ?? this.#manual) as Membership | ManualMembers
   }
 
-  /** Puts a peer on the ring that was reached. */
+  /** Puts a peer that this node has reached on the ring. */
   #admit (record: MemberRecord, byUser: boolean): void {
     if (byUser) this.core.roster.include(record.id)
     if (this.core.roster.isExcluded(record.id)) return
@@ -361,7 +361,7 @@ export class Cluster {
     this.#manual?.remove(id)
   }
 
-  /** It was taken for a member, on the word of one that does not tell applications apart. */
+  /** Drops a peer of another application. This node had heard of it from a member that does not tell applications apart. */
   #expelOther (id: string): void {
     this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it is of another application'))
     this.core.roster.drop(id, 'leave')
@@ -391,11 +391,11 @@ export class Cluster {
     const id = event.detail.toString()
     this.core.network.peer(id).disconnected(new PeerUnreachableError(id, 'the connection was lost'))
     this.admission.disconnected(id)
-    // who is refused is not looked for until that is over
+    // a refused peer is not redialled until the refusal ends
     if (!this.core.network.peer(id).isRefused) this.#gossip?.disconnected(id)
   }
 
-  /** One that was refused is a member again if it is one to the others, or the user named it. */
+  /** After its refusal a peer is a member again, if the membership still lists it or the user named it. */
   #readmit (id: string): void {
     this.#take((this.#gossip ?? this.#manual)?.get(id))
     this.#gossip?.disconnected(id)
@@ -411,9 +411,9 @@ export interface GossipInit extends Omit<MembershipParts, 'transport' | 'log'>, 
   exchange: TableExchange
   /** A member's table names others that are not there, or it passes on news that nobody signed. */
   onLie: (id: string, what: string) => void
-  /** Whether anything is to be told by news yet. */
+  /** Whether this node may publish news yet. */
   mayPublish: () => boolean
-  /** Whether what a member says is listened to. */
+  /** Whether this node accepts a piece of news from its author. */
   isHeard: (author: string, news: MemberRecord) => boolean
 }
 

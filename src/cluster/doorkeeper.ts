@@ -1,4 +1,4 @@
-// Looks at each connection as it opens: whether its peer is refused for what it did, has too many already, and what the
+// Checks each connection as it opens: hangs up if the peer is refused for misbehaving or has too many connections, and else limits what the
 // connection may hold.
 
 import { MAX_PEER_CONNECTIONS } from '../constants.js'
@@ -20,12 +20,12 @@ export interface DoorkeeperInit {
 
 export class Doorkeeper {
   readonly #init: DoorkeeperInit
-  /** Those that have their limits, which stay on when this node's service alone stops: on one that starts again they are not put twice. */
+  /** Connections that have their limits already. The limits outlast a stop of this service alone, and a restart must not apply them twice. */
   readonly #limited = new WeakSet<Connection>()
 
   constructor (init: DoorkeeperInit) {
     this.#init = init
-    // before any opens
+    // must happen before any connection opens
     limitUpgrades(init.upgrader)
     consumeAtOnce()
   }
@@ -50,7 +50,7 @@ export class Doorkeeper {
     const { connectionManager, registrar, network } = this.#init
     const { remotePeer } = connection
     const id = remotePeer.toString()
-    // not kept: what is known of a peer may be forgotten while its connection lasts
+    // looked up each time: what is known of a peer may be forgotten while its connection lasts
     const peer = (): Peer => network.peer(remotePeer)
     if (peer().isRefused) {
       hangUp(connection, new PeerUnreachableError(id, 'it is refused for a while, for what it sent'))

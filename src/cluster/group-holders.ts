@@ -4,14 +4,14 @@ import { hash32 } from '../ring/hash-ring.js'
 import { ToldTerms, tellTerms } from './group-terms.js'
 import type { GroupTerms } from '../group/peers.js'
 
-/** Characters for one group in what a member tells: 24 bits of its name's hash. Who is taken for a holder by mistake says so when it is asked. */
+/** Characters of a group's tag in a member's record: 24 bits of its name's hash. A member that is taken for a holder by mistake says so when it is asked. */
 const TAG_LENGTH = 4
-/** A member with more groups does not tell them, and is taken to have each. So many take half of the largest record. */
+/** A member with more groups announces none, and is taken to have every group. This many tags take half of the largest record. */
 const MAX_TOLD_GROUPS = 1_000
-/** Terms that would make it longer than the tags may be are not told. */
+/** The terms are left out if tags and terms together would be longer than this. */
 const MAX_TOLD_LENGTH = MAX_TOLD_GROUPS * TAG_LENGTH
 
-/** Groups as a member's record tells them, in any order the same; undefined = too many. @param termsOf - their terms, which follow the tags */
+/** Encodes groups for a member's record, whatever their order; undefined = too many. @param termsOf - their terms, which follow the tags */
 export function tellGroups (names: Iterable<string>, termsOf?: (name: string) => GroupTerms | undefined): string | undefined {
   const byTag = new Map(Array.from(names, name => [tagOf(name), name]))
   const tags = [...byTag.keys()].sort()
@@ -21,7 +21,7 @@ export function tellGroups (names: Iterable<string>, termsOf?: (name: string) =>
   return told.length + terms.length > MAX_TOLD_LENGTH ? told : told + terms
 }
 
-/** Thousands of keys of one group are asked about in a row. */
+/** Caches the last tag: thousands of keys of one group are asked about in a row. */
 let last = { group: '', tag: makeTag('') }
 
 function tagOf (group: string): string {
@@ -40,16 +40,16 @@ function tagsIn (told: string): ReadonlySet<string> {
 }
 
 export class GroupHolders {
-  /** By member, what it says; one that says nothing is taken to have every group: it may be of a version that does not tell. */
+  /** The groups that each member announces. A member that announces nothing is taken to have every group: its version may be too old to announce them. */
   readonly #told = new Map<string, { readonly text: string, readonly tags: ReadonlySet<string>, readonly terms: ToldTerms }>()
   /**
-   * By member, groups that it does not tell of and is taken to have all the same: it was there when this node began them, and as a rule all
-   * processes begin a group at the same time. Until it is asked, and says that it has not.
+   * By member, groups that it has not announced but is expected to have: it was there when this node began them, and as a rule all
+   * processes begin a group at the same time. The expectation ends when the member announces or denies the group.
    */
   readonly #expected = new Map<string, Set<string>>()
-  /** By member, groups that this node loads, and of which that one had no value when it was asked: it has no loader, and does not tell that. */
+  /** By member, groups that this node loads and for which the member answered that it has no value: it has no loader, but does not announce that. */
   readonly #idle = new Map<string, Set<string>>()
-  /** By member that says nothing, groups of which it said that it has them not when it was asked. */
+  /** For each member that announces no groups, the groups that it denied having when it was asked. */
   readonly denied = new Map<string, Set<string>>()
 
   has (member: string, group: string, tag = tagOf(group)): boolean {
@@ -58,7 +58,7 @@ export class GroupHolders {
     return told === undefined ? this.denied.get(member)?.has(group) !== true : told.tags.has(tag) || this.#expected.get(member)?.has(group) === true
   }
 
-  /** Whether a member may have begun a group a moment ago: its news of that is awaited. Who tells nothing is not waited for. */
+  /** Whether a member may have begun a group a moment ago: its announcement is awaited. False for a member that announces no groups. */
   isAwaited (member: string, group: string): boolean {
     return this.#told.has(member) && this.#expected.get(member)?.has(group) === true
   }
@@ -68,20 +68,20 @@ export class GroupHolders {
     return this.#told.has(member)
   }
 
-  /** What a member tells of a group that it has; undefined = nothing. */
+  /** The terms that a member announces for a group; undefined = none. */
   terms (member: string, group: string): GroupTerms | undefined {
     const told = this.#told.get(member)
     const tag = tagOf(group)
     return told?.tags.has(tag) === true ? told.terms.of(tag) : undefined
   }
 
-  /** Those among `members` that have not the group. */
+  /** The `members` that lack the group. */
   without (group: string, members: Iterable<string>): string[] {
     const tag = tagOf(group)
     return Array.from(members).filter(member => !this.has(member, group, tag))
   }
 
-  /** This node begins a group. @param others - the members there are */
+  /** This node begins a group. @param others - the other members at this moment */
   begin (group: string, others: Iterable<string>): void {
     for (const member of others) {
       const expected = this.#expected.get(member)
@@ -90,7 +90,7 @@ export class GroupHolders {
     }
   }
 
-  /** Takes in what a member tells of its groups. @returns whether that is news */
+  /** Records the groups that a member announces. @returns whether that is news */
   tell (member: string, text: string | undefined): boolean {
     if (this.#told.get(member)?.text === text) return false
     if (text === undefined) return this.#told.delete(member)
@@ -103,14 +103,14 @@ export class GroupHolders {
     return true
   }
 
-  /** A member that was asked says that it has not the group. What it has told since counts for more. @returns whether that is news */
+  /** A member that was asked says that it lacks the group. Ignored unless it was only expected to have the group. @returns whether that is news */
   deny (member: string, group: string): boolean {
     if (this.#expected.get(member)?.delete(group) !== true) return false
     if (!this.#told.has(member)) this.denied.set(member, (this.denied.get(member) ?? new Set()).add(group))
     return !this.has(member, group)
   }
 
-  /** A member that owns a key of a group that this node loads has answered that there is no value: its keys are for those that load. @returns whether that is news */
+  /** A member that owns a key of a group that this node loads has answered that there is no value: its keys go to the members that load. @returns whether that is news */
   rest (member: string, group: string): boolean {
     const had = this.has(member, group)
     this.#idle.set(member, (this.#idle.get(member) ?? new Set()).add(group))

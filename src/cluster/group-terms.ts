@@ -4,17 +4,17 @@ import { DEFAULT_FORMAT } from '../constants.js'
 import { show, warningOf } from '../errors.js'
 import type { GroupTerms } from '../group/peers.js'
 
-/** Text that no tag of a group has: members that do not know these terms find nothing in them. */
+/** Separators that occur in no group's tag, so members of earlier versions find no tag in the terms. */
 const BEGIN = '!'
 const BETWEEN = ','
 const END = ';'
 
-/** As most groups are. */
+/** The terms of most groups. They are not written out. */
 const USUAL: GroupTerms = { hasLoader: true, ttl: Infinity, staleWhileRevalidate: 0, staleIfError: 0, format: DEFAULT_FORMAT, copies: 1 }
-/** A function decides. */
+/** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
 
-/** @param tagOf - of a name, however long it is, four characters */
+/** @param tagOf - shortens a name of any length to four characters */
 export function tellTerms (groups: ReadonlyArray<readonly [tag: string, terms: GroupTerms]>, tagOf: (name: string) => string): string {
   const entries = groups.map(([tag, { hasLoader, ttl, staleWhileRevalidate, staleIfError, format, copies }]) => {
     const fields = [hasLoader ? '' : 'n', ttl === Infinity ? '' : ttl, timeText(staleWhileRevalidate), timeText(staleIfError), format === DEFAULT_FORMAT ? '' : tagOf(format), ...(copies === 1 ? [] : [copies])].join(BETWEEN)
@@ -27,7 +27,7 @@ function timeText (time: GroupTerms['staleIfError']): string {
   return time === 'by value' ? BY_VALUE : time === 0 ? '' : String(time)
 }
 
-/** The terms in what a member tells, by the tag of a group; undefined where it is of a version that tells none. */
+/** The terms that a member announces, by the tag of a group; undefined if its version announces none. */
 export class ToldTerms {
   readonly #text: string | undefined
   #terms: ReadonlyMap<string, GroupTerms> | undefined
@@ -65,7 +65,7 @@ function numberIn (text: string, fallback: number): number {
   return number >= 0 ? number : fallback
 }
 
-/** Where results depend on which of two members owns a key: what differs, in words. A member without a loader has no say in what only those decide that load. @param tagOf - as in {@link tellTerms} */
+/** Describes the differences that make results depend on which of two members owns a key. If only one has a loader, settings that only loading members apply are ignored. @param tagOf - as in {@link tellTerms} */
 function differences (own: GroupTerms, other: GroupTerms, tagOf: (name: string) => string): string[] {
   const found: string[] = []
   const compare = (name: string, here: unknown, there: unknown): void => {
@@ -86,12 +86,12 @@ export interface TermsWatchInit {
   /** This node's own groups. */
   groups: ReadonlyMap<string, { readonly terms: GroupTerms }>
   others: () => ReadonlyArray<{ readonly id: string, readonly name: string }>
-  /** What a member tells of a group that it has. */
+  /** The terms that a member announces for a group. */
   termsOf: (member: string, group: string) => GroupTerms | undefined
   tagOf: (name: string) => string
 }
 
-/** Tells an operator once of each group whose members have it with different settings. */
+/** Warns once for each group whose settings differ between members. */
 export class TermsWatch {
   readonly #init: TermsWatchInit
   readonly #told = new Set<string>()

@@ -1,27 +1,27 @@
 // Takes in what other members bring (cluster/replicator.ts): values that this member owns now, and second copies of values for when their owner dies: see ring/placement.ts. Such copies
-// are kept under this member's bond with their owner. Whoever keeps them is their holder here.
+// are kept under this member's bond with their owner. Below, the member that keeps them is called the holder.
 //
-// Nothing old comes of second copies:
+// Why a second copy never brings back a removed value:
 //
 // (a) A removal is under way when the owner dies. 1. The owner forgets the value; 2. it dies, and has not told the holder. The removal is not over: its caller finds the owner gone, and
 //     asks the successor, which tells all others, the holder too.
 // (b) A copy crosses a removal. 1. The owner sends a value; 2. it is removed, and the holder is told; 3. the value arrives. Or 1. the holder hears of a removal by
 //     another member; 2. the owner, which has not heard of it, sends the value, and dies. In both, the holder has heard of a removal that the owner had
-//     not heard of when it sent the value: it does not keep that. The owner tells of the newest removals with each frame. Of the others the holder knows from earlier
-//     frames, or asks. That counts for what is sent after it, which is why each frame has a number of its own.
+//     not heard of when it sent the value: it refuses the value. The owner names the newest removals in each frame. The holder knows the others from earlier
+//     frames, or asks. What it learns counts only for values sent later, which is why each frame has a number of its own.
 // (c) The holder is cut off. 1. The owner removes the value, and cannot tell; 2. it waits until the holder's lease has ended; 3. the owner dies. So a copy counts
 //     for no longer than that lease. If there is contact again before 3., the holder asks the owner what was removed meanwhile, and else, after 3., all
-//     others: who removed something, or confirmed it, knows. Until they have said so, it answers nothing from memory. Who does not answer may be dead as well; if it is not, the
-//     holder asks it before it answers it anything.
+//     others: a member that made or confirmed a removal knows of it. Until they have answered, the holder serves nothing from memory. A silent member may be dead as well; if it is not, the
+//     holder asks it before answering any of its requests.
 // (d) Owner and holder die at once. What both had of one key is lost; whoever owns it then has no copy, and loads.
 // (e) The owner is frozen, and given up when the lease has ended, or nearly: as in (c). When it wakes, it asks what was removed before it sends anything.
-// (f) A member joins that is to have the copies. It is sent them. The holder until then keeps its own until the ring has been quiet for a minute: if the owner dies
+// (f) A member joins and becomes the holder. The owner sends it the copies. The former holder keeps its own until the ring has been quiet for a minute: if the owner dies
 //     before they have arrived, the new owner finds them there, as at a former owner. Until it knows of that death, it loads what it is asked for.
-// (g) A member joins, and owns the key now. If the owner until then dies before its value has been taken over, the holder still has the copy, and the
+// (g) A member joins, and owns the key now. If the former owner dies before its value has been taken over, the holder still has the copy, and the
 //     new owner finds it there: see group/former-owners.ts.
 // (h) A machine dies with many members, and is found out one member after the other. 1. The owner is off the ring, and the next in line, which is dead as well, owns the key; 2. that one is
 //     off the ring, too. It might have been alive between the two, and have removed the value without a word: the holder asks all others, as in (c).
-// (i) The owner is silent, and not given up yet. Who stands in for it wants the copy, whose lease may have ended: the holder asks all others, as in (c), and answers with what
+// (i) The owner is silent, and not given up yet. The member that stands in for it wants the copy, whose lease may have ended: the holder asks all others, as in (c), and answers with what
 //     nobody has removed. That is as good as a value that is loaded at this moment.
 
 import { Bond } from '../cache/lease.js'
@@ -46,7 +46,7 @@ export interface KeeperInit {
   view: Pick<View, 'get' | 'ids'>
   groups: ReadonlyMap<string, GroupServer>
   network: Network
-  /** Whether this node is to have the place of a member: that one's second copies are all here, whatever the groups say. */
+  /** Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies` the groups have. */
   inheritsFrom: (id: string) => boolean
   coherence: Pick<Coherence, 'standing' | 'takeOverCheck' | 'hearFrom' | 'knows' | 'drops' | 'isToldAll' | 'toldAll'>
   clock: Clock
@@ -55,22 +55,22 @@ export interface KeeperInit {
   log: Logger
 }
 
-/** Milliseconds between two times that an owner is asked what was removed. */
+/** Least milliseconds between two questions to an owner about what was removed. */
 const HEAR_PAUSE = 1_000
-/** Whoever removes something from then on tells this member, or tries to for MAX_STANDSTILL at least. */
+/** How long the result of `hearAll` is reused. A member that removes something later tells this member, or tries to for MAX_STANDSTILL at least. */
 const HEARD_FOR = MAX_STANDSTILL / 2
-/** A lease is renewed when it is so old, so that there is much left of it when its owner dies. */
+/** A lease is renewed after this many milliseconds, so that there is much left of it when its owner dies. */
 const RENEWED_AFTER = 1_000
 
 export class Keeper {
   readonly #init: KeeperInit
-  /** By owner, what its second copies are kept under here. */
+  /** The bond with each owner, by the owner's id. */
   readonly #bonds = new Map<string, KnownBond>()
   /** How often the others were asked what was removed, because members had gone. */
   #inquiries = 0
-  /** Members that did not answer when they were last asked that. */
+  /** Members that did not say what was removed, and when they were asked. */
   readonly #silentSince = new Map<string, number>()
-  /** When they were last asked because an owner was silent. */
+  /** The last time that all members were asked because an owner was silent, and the result. */
   #heard: { readonly at: number, readonly isTold: Promise<boolean> } | undefined
 
   constructor (init: KeeperInit) {
@@ -83,7 +83,7 @@ export class Keeper {
     this.#heard = undefined
   }
 
-  /** Takes in values that this member owns now, or else second copies. Their bytes are used up in this very call. @throws GroupNotFoundError */
+  /** Takes in values that this member owns now, or else second copies. Their bytes are read only during this call. @throws GroupNotFoundError */
   take (from: string, { bond: number, group, format, heard, values }: Copies, isOwner: boolean): Copied | Promise<Copied> {
     const { groups, clock, inheritsFrom, coherence, coherence: { standing, takeOverCheck } } = this.#init
     const now = clock.now()
@@ -113,30 +113,30 @@ export class Keeper {
     return isOwner && refused.length > 0 ? this.#adopt(from, server, refused.map(i => (values[i] as SentValue).key), answer) : answer
   }
 
-  /** What may have been removed, for all that is known here, is asked for: then the former owner says what it has heard of. */
+  /** Fetches the refused values, which may have been removed, from the former owner: it then says which removals it has heard of. */
   async #adopt (from: string, server: GroupServer, keys: readonly string[], answer: Copied): Promise<Copied> {
     await this.#init.coherence.toldAll()
     const has = await server.adopt(keys, from)
     return { ...answer, refused: answer.refused.filter((_position, i) => has[i] !== true) }
   }
 
-  /** The owner has heard of removals that this node has not. If it heard of them later, it would drop what the owner has loaded since. */
+  /** Asks the owner for removals that this node has not heard of. If this node heard of them later, it would drop values that the owner has loaded since. */
   async #hear (from: string, known: KnownBond, heard: readonly Ticket[]): Promise<Copied> {
     // each frame may name further removals, all from before this node's time
     known.hearAgainAt = this.#init.clock.now() + HEAR_PAUSE
     await this.#init.coherence.hearFrom(from, MISSED_MARGIN)
-    // what is not known here by now is from before this node's time
+    // a removal that this node still does not know happened before it took part
     return { bond: nextNumber(known, heard), isKept: false, hasOthers: true, refused: [] }
   }
 
-  /** The owner may have heard of more removals than it has told of. */
+  /** Asks the owner which removals it has heard of: a frame may name only some of them. */
   async #ask (from: string, known: KnownBond, heard: readonly Ticket[]): Promise<Copied> {
     const { clock, coherence } = this.#init
     known.asked = await coherence.takeOverCheck.heardBy(from) ?? new Heard(clock.now(), [])
     return { bond: nextNumber(known, heard), isKept: false, hasOthers: true, refused: [] }
   }
 
-  /** A new contact with an owner counts when it has said what was removed since the last one: see (c). */
+  /** Renews the bond with an owner, or begins a new one. A new contact continues the bond only once the owner has said what was removed since the last contact: see (c). */
   async #renew (from: string): Promise<Copied> {
     const { clock, random, network, coherence } = this.#init
     const nothing: Copied = { bond: 0, isKept: false, hasOthers: true, refused: [] }
@@ -147,27 +147,27 @@ export class Keeper {
     const before = this.#bonds.get(from)
     const isTold = before !== undefined && (before.bond.under === lease || await coherence.hearFrom(from, this.#silence(before.bond)) === true)
     if (!lease.isRunning(clock.now())) return nothing
-    // another one may have been begun meanwhile
+    // another call may have begun a new bond meanwhile
     const present = this.#bonds.get(from)
-    // what was sent under the last one may still arrive
+    // a random number: frames sent under the last one may still arrive
     const number = 1 + Math.floor(random() * 2 ** 52)
     if (present !== undefined && present === before && isTold && this.#isWhole(present)) {
       present.bond.under = lease
       present.number = number
       return { bond: number, isKept: false, hasOthers: present.isAnswered, refused: [] }
     }
-    // what is under it counts no more
+    // copies under the old bond count no more
     if (present !== undefined) present.bond.isSafe = false
     this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.drops, isAnswered: false, hasCopies: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
     return { bond: number, isKept: false, hasOthers: false, refused: [] }
   }
 
-  /** Milliseconds since the owner last let nothing pass without a word. */
+  /** Milliseconds since the last moment up to which the owner has certainly told this node of every removal. */
   #silence ({ under }: Bond): number {
     return this.#init.clock.now() - (under.toldUntil - LEASE)
   }
 
-  /** Owners have gone. What they may have removed without a word, the others know: see (c). */
+  /** Ends the bonds with owners that have gone, and asks the other members what those owners may have removed without telling this node: see (c). */
   ringChanged (): void {
     const { view, groups, clock, coherence } = this.#init
     const doubtful: Bond[] = []
@@ -190,7 +190,7 @@ export class Keeper {
   }
 
   /**
-   * A member has gone whose keys had other owners before. Else 1. its bond stays; 2. an hour later an owner falls silent; 3. the others are asked what was removed since
+   * Ends the bond with a member that had given up its keys before it went. Otherwise: 1. its bond stays; 2. an hour later an owner falls silent; 3. the others are asked what was removed since
    * the older of the two bonds ended, which nobody remembers; 4. that owner's second copies are dropped.
    */
   memberGone (id: string): void {
@@ -200,14 +200,14 @@ export class Keeper {
     this.#silentSince.delete(id)
   }
 
-  /** Asks all others what was removed lately, once for all who want to know. Resolves with whether all who answer have told it. */
+  /** Asks all others what was removed lately, once for all callers. Resolves with false if a member does not remember all of it. */
   hearAll (): Promise<boolean> {
     const now = this.#init.clock.now()
     if (this.#heard === undefined || now >= this.#heard.at + HEARD_FOR) this.#heard = { at: now, isTold: this.#hearAll(MISSED_MARGIN) }
     return this.#heard.isTold
   }
 
-  /** Hears from all others what was removed in so many milliseconds. @returns false = some do not remember all of it */
+  /** Asks all other members what was removed in the last `elapsed` milliseconds. @returns false = some do not remember all of it */
   async #hearAll (elapsed: number): Promise<boolean> {
     const { self, view, network, clock } = this.#init
     const askedAt = clock.now()
@@ -216,7 +216,7 @@ export class Keeper {
       const isLost = (peer.lastContact ?? askedAt) < (this.#silentSince.get(id) ?? -Infinity)
       const isTold = isLost ? undefined : await this.#hearWhileInTouch(id, elapsed)
       if (isTold !== undefined) return isTold
-      // it may be dead as well. If not, it says what it knows before it is answered anything
+      // the member may be dead as well. If not, it must say what was removed before this node answers it again
       this.#silentSince.set(id, askedAt)
       peer.avoid(new ConnectionLostError('it did not say what was removed'), askedAt)
       return true
@@ -224,7 +224,7 @@ export class Keeper {
     return !told.includes(false)
   }
 
-  /** As {@link Coherence.hearFrom}. After the loss of a machine those who are left are busy: who is heard meanwhile is waited for, and not taken for dead. */
+  /** As {@link Coherence.hearFrom}. After the loss of a machine the remaining members are busy, so this waits for a member as long as it shows signs of life. */
   async #hearWhileInTouch (id: string, elapsed: number): Promise<boolean | undefined> {
     const { network, coherence, clock } = this.#init
     const peer = network.peer(id)
@@ -240,12 +240,12 @@ export class Keeper {
     }
   }
 
-  /** Whether what was kept under a bond is still here, but for what made way or was removed. */
+  /** Whether the copies kept under a bond are still here, apart from evicted and removed ones. */
   #isWhole ({ drops }: { readonly drops: number }): boolean {
     return drops === this.#init.coherence.drops
   }
 
-  /** Contact is kept up as long as the owner looks after its copies. */
+  /** Keeps the lease running as long as the owner goes on checking its copies. */
   #keepUp (lease: Lease): void {
     const { clock, network, log } = this.#init
     const now = clock.now()
@@ -255,22 +255,22 @@ export class Keeper {
   }
 }
 
-/** What the second copies of one owner are kept under. */
+/** The bond with one owner, and the state of its frames. */
 interface KnownBond {
   readonly bond: Bond
-  /** By which the owner knows it, of the contact that there is now: another one for each frame. */
+  /** The number that the owner's next frame must carry. It changes with each frame that has values, and with each new contact. */
   number: number
   /** See {@link Coherence.drops}. */
   readonly drops: number
-  /** The owner has used a number of it. Until then it may not know that this node has nothing of what it sent before: the answer can be lost. */
+  /** The owner has sent a frame with a number of this bond. Until then it may not know that this node has nothing of what it sent before: the answer can be lost. */
   isAnswered: boolean
-  /** Second copies were kept under it. Else nobody has kept it up, and it may be hours old: to ask what was removed since then would cost the copies of others. */
+  /** Second copies were kept under this bond. Otherwise nothing has renewed it, and it may be hours old: to ask what was removed since then would cost the copies of others. */
   hasCopies: boolean
-  /** Removals that the owner had heard of before it was told the number, the ones told last at the end; this node may never hear of some. */
+  /** Removals that the owner had heard of before it got the present number, the most recently named last; this node may never hear of some. */
   readonly heard: Set<Ticket>
-  /** What it said that it had heard of, when it was asked. */
+  /** The removals that the owner named when it was last asked which it had heard of. */
   asked: Heard | undefined
-  /** {@link Clock.now} from which on it may be asked what was removed. */
+  /** {@link Clock.now} from which the owner may be asked again what was removed. */
   hearAgainAt: number
 }
 

@@ -4,12 +4,12 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 
-/** Linux draws it at each start of the kernel, which all containers of a machine share. */
+/** Linux picks this id at random at each start of the kernel, which all containers of a machine share. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const MACHINE_CHARACTERS = 12
 
 /**
- * The same for all processes of a machine, in containers or not. It is a hash: other members, and other programs' logs, learn neither the kernel's id nor the host's name.
+ * Returns the same id in all processes of a machine, in containers or not. It is a hash: other members, and other programs' logs, learn neither the kernel's id nor the host's name.
  *
  * @param read - reads a file as text
  */
@@ -18,7 +18,7 @@ export function thisMachine (read = (file: string): string => readFileSync(file,
   try {
     id = read(BOOT_ID).trim()
   } catch {
-    // not on Linux, or not to be seen from here
+    // not on Linux, or this process may not read the file
     id = ''
   }
   return createHash('sha256').update(`groupcache machine ${id === '' ? hostname() : id}`).digest('base64url').slice(0, MACHINE_CHARACTERS)

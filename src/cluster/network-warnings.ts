@@ -1,4 +1,4 @@
-// What is wrong with the network, in words for an operator who has the default log alone: which members, and which addresses.
+// Warns of network problems, naming members and addresses, for an operator who has only the default log.
 
 import { warningOf } from '../errors.js'
 import type { Emit } from '../errors.js'
@@ -6,14 +6,14 @@ import type { Emit } from '../errors.js'
 /** A member, and where it is tried. */
 export interface Party { readonly name: string, readonly address?: string | undefined }
 
-/** Of one kind. What else is wrong by then is wrong for the same reason, as a rule. */
+/** The most warnings of one kind. Further ones usually have the same cause. */
 const MAX_SAID = 16
 
 /** Each warning is given once for each member that it is about. `node --disable-warning=<code>` silences a kind. */
 export class NetworkWarnings {
   readonly #self: string
   readonly #emit: Emit
-  /** By code, whom it was said of. */
+  /** The members or addresses already warned about, by warning code. */
   readonly #said = new Map<string, Set<string>>()
 
   /** @param self - this node's name */
@@ -22,7 +22,7 @@ export class NetworkWarnings {
     this.#emit = emit
   }
 
-  /** Two members are kept apart, and others are not. @param hangsUp - connections get through, and are closed at once */
+  /** This node cannot reach `other`, though `via` can. @param hangsUp - connections get through, and are closed at once */
   apart (other: Party, via: Party, hangsUp: boolean): void {
     const cause = hangsUp ? `connections are closed at once: look for a proxy between the two, or whether ${other.name} refuses ${this.#self}` : 'look for a firewall or a route between the two'
     this.#once('GROUPCACHE_MEMBERS_APART', other.name, `${this.#self} cannot reach ${at(other)}, though ${via.name} can: ${cause}; until then, what they ask each other goes through ${via.name}`)

@@ -1,4 +1,4 @@
-// Where this node is reached, which libp2p knows only once it listens, and which may change.
+// Tracks this node's addresses. libp2p knows them only once it listens, and they may change.
 
 import { MAX_ADDRESSES } from '../constants.js'
 import { Complaint } from '../discovery/pull.js'
@@ -7,9 +7,9 @@ import type { GroupcacheComponents } from '../interface/groupcache.js'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Milliseconds between looks: libp2p says nothing of an interface that gets another address. */
+/** Milliseconds between checks: libp2p emits no event when an interface gets another address. */
 const LOOK_INTERVAL = 5_000
-/** After these this node may be reached elsewhere. */
+/** Events after which this node may have other addresses. */
 const EVENTS = ['transport:listening', 'transport:close', 'self:peer:update'] as const
 
 export interface OwnAddressesInit {
@@ -25,7 +25,7 @@ export class OwnAddresses {
   #timer: Timer | undefined
   #stopWaiting: (() => void) | undefined
 
-  /** @param onChange - the addresses may be other ones now; called between start and stop */
+  /** @param onChange - called between start and stop, whenever the addresses may have changed */
   constructor ({ components, clock, log }: OwnAddressesInit, onChange: (addresses: string[]) => void) {
     this.#components = components
     this.#clock = clock
@@ -74,8 +74,8 @@ export class OwnAddresses {
 }
 
 /**
- * From now on libp2p gives its last answer again when the system does not say which interfaces there are: that takes a file descriptor.
- * Its services and this one ask in timers and listeners, where an error ends the process.
+ * Makes libp2p's `getAddresses` return its last result when the system cannot list the interfaces, which takes a file descriptor.
+ * libp2p's services and this one call it in timers and listeners, where an error ends the process.
  */
 function keepAddresses (addressManager: GroupcacheComponents['addressManager'], log: Logger): void {
   const getAddresses = addressManager.getAddresses.bind(addressManager)
@@ -86,7 +86,7 @@ function keepAddresses (addressManager: GroupcacheComponents['addressManager'], 
       last = getAddresses()
       if (complaint.noteSuccess()) log('this node\'s addresses are known again')
     } catch (err) {
-      // they have hardly changed since
+      // the last known addresses are probably still right
       if (complaint.noteFailure(err)) log.error('the system does not say where this node is reached, what is known stays - %e', err)
     }
     return last

@@ -1,4 +1,4 @@
-// The rings there were until a moment ago: when the ring changes, values are where they were, and for a while new
+// Remembers recent rings: when the ring changes, values are still at their former owners, and for a while new
 // owners fetch them from there.
 
 import { LEASE, MAX_PAST_RINGS, MISSED_MARGIN, READ_DELAY, TAKE_OVER_WINDOW } from '../constants.js'
@@ -11,7 +11,7 @@ import type { Rings, View } from './view.js'
 export interface PastRingsInit {
   self: string
   view: View
-  /** This node's. */
+  /** This node's groups. */
   groups: ReadonlyMap<string, Pick<GroupServer, 'hasCopies'>>
   clock: Clock
   /** Members ask the present owners from now on; see {@link View.reader}. */
@@ -23,9 +23,9 @@ export interface PastRingsInit {
 interface PastRing { readonly rings: Rings, readonly until: number }
 
 const NOBODY: readonly FormerOwner[] = []
-/** Former owners that are asked for one key; further back there is hardly ever anything. */
+/** The most former owners that are asked for one key; further back there is hardly ever anything. */
 const MAX_FORMER_OWNERS = 2
-/** Of so many that joined in a row, each knows who comes after it in the order of a key. */
+/** Up to this many members that joined in a row can each find the member after them in the order of a key. */
 const MAX_IN_A_ROW = 8
 
 export class PastRings {
@@ -33,15 +33,15 @@ export class PastRings {
   /** The latest first. */
   #past: PastRing[] = []
   #present: Rings
-  /** The member whose loss was all there was to the last change. */
+  /** The member that the last change removed, if nothing else changed. */
   lost: string | undefined
   /** −Infinity = this node does not take part. */
   #startedAt = -Infinity
   #joinedAt = -Infinity
-  /** From when on keys may have been others' that are this node's since it joined. */
+  /** The time from which other members may have owned the keys that this node got when it joined. */
   #joinedSince = -Infinity
   #changedAt = -Infinity
-  /** When this node began a group, for as long as that matters. */
+  /** When this node began each group. Entries older than TAKE_OVER_WINDOW are dropped. */
   readonly #begunAt = new Map<string, number>()
   #timers: readonly Timer[] = []
 
@@ -53,7 +53,7 @@ export class PastRings {
   /** This node begins to hear of removals. */
   start (): void {
     this.#startedAt = this.#init.clock.now()
-    // it may have been another one when this node took part before
+    // the ring may have been different when this node took part before
     this.#present = this.#init.view.rings(this.#init.groups.keys())
   }
 
@@ -62,7 +62,7 @@ export class PastRings {
     return this.#startedAt !== -Infinity
   }
 
-  /** Stands for the ring by which a group has sorted its values: see {@link HashRing.mark}. */
+  /** The fingerprint of the ring by which a group has sorted its values: see {@link HashRing.mark}. */
   markOf (group: string): number {
     return this.#present.markOf(group)
   }
@@ -154,7 +154,7 @@ export class PastRings {
     return this.#init.groups.get(group)?.hasCopies === true ? 2 : 1
   }
 
-  /** A member that has the value of a key of this node's: `since` is when the key went to another member, or earlier where that is not known. */
+  /** Describes a member that has the value of a key that this node owns. `since` is when the key went to another member, or earlier where that is not known. */
   formerOwner (key: string, id: string, group?: string): FormerOwner {
     // it may have second copies of one that has died, and never have owned the key
     const former = this.#copiesOf(group) === 1 ? undefined : this.formerOwners(key, group).find(owner => owner.id === id)
@@ -167,13 +167,13 @@ export class PastRings {
   }
 
   /**
-   * Members that owned a key of a group before this node does, or before it did, the latest first.
+   * The former owners of a key of a group, the latest first, without this node and the present owner.
    *
-   * What was before this node joined it has not seen. But a ring is such that whoever comes after this node in
-   * the order of a key owned it until this node came; and that one knows who did before. It may be leaving by now, and be on the
-   * ring before this one alone.
+   * This node has not seen the rings from before it joined. But the member that comes after this node in
+   * the order of a key owned the key until this node came, and knows who did before. That member may be leaving by now, and appear
+   * only on an earlier ring.
    *
-   * In place of one that has died stands the member with its second copies.
+   * A former owner that has died is replaced by the holder of its second copies.
    */
   formerOwners (key: string, group?: string): readonly FormerOwner[] {
     const { clock, view, self } = this.#init
@@ -185,7 +185,7 @@ export class PastRings {
     const copies = this.#copiesOf(group)
     const add = ([id, second]: readonly string[], since: number): void => {
       if (id === undefined || id === self || id === owner || found.some(known => known.id === id)) return
-      // it may have confirmed a removal up to then that the dead one had not told of everywhere
+      // look further back: the holder may have confirmed a removal that the dead owner had not told all members of
       if (view.get(id) === undefined) add(second === undefined ? [] : [second], since - MISSED_MARGIN)
       else if (group === undefined || view.hasGroup(id, group)) found.push({ id, since, ...second === undefined ? {} : { second } })
     }

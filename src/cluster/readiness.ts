@@ -1,4 +1,4 @@
-// Those who wait until there are enough members, and this node is on the ring under its name.
+// Lets callers of `ready()` wait until there are enough members, and this node is on the ring under its name.
 
 import { TimeoutError } from '@libp2p/interface'
 import { nextRound, rightAfter } from '../clock.js'
@@ -10,15 +10,15 @@ import type { Logger } from '@libp2p/interface'
 
 interface Waiter { readonly wanted: number, readonly ifThere: boolean, finish: (failure?: Error) => void }
 
-/** Milliseconds after which whoever hears a question on this machine or network has answered it. */
+/** Milliseconds within which members on this machine or network answer a discovery query. */
 const LOOK_AROUND = 1_200
 
-/** Whether this node has asked all its sources for others, and reached whom they named or found that it cannot. Then it need not wait for members that are not there. */
+/** Tracks whether this node has asked all discovery sources, and tried every address that they named. After that, it need not wait for members that are not there. */
 export class Search {
   readonly #clock: Clock
   readonly #onOver: () => void
   #underWay = 0
-  /** Whoever is there has had the time to answer. */
+  /** Running members have had the time to answer. */
   #hasLooked = false
   #timer: Timer | undefined
 
@@ -31,11 +31,11 @@ export class Search {
     return this.#underWay === 0 && this.#hasLooked
   }
 
-  /** The sources have started. @param hasSources - else there is nobody to wait for */
+  /** The sources have started. @param hasSources - false = there is nothing to wait for */
   begin (hasSources: boolean): void {
     this.stop()
     this.#hasLooked = !hasSources
-    // said by the timer, and not by the time: it may fire a moment early, and a source may not be asked again for long
+    // the timer sets the flag, with no look at the clock: a timer may fire a moment early, and a source may not be asked again for long
     this.#timer = this.#clock.setTimeout(() => {
       this.#hasLooked = true
       this.#onOver()
@@ -48,7 +48,7 @@ export class Search {
     this.#hasLooked = false
   }
 
-  /** A source is being asked, or an address that it has named. @returns it */
+  /** Keeps the search open while a source is asked, or an address from it is dialled. @returns `asking` */
   follow<T> (asking: Promise<T>): Promise<T> {
     this.#underWay++
     // a source that knows its list dials it in the same round
@@ -68,7 +68,7 @@ export class Readiness {
   readonly #size: () => number
   readonly #waiting = new Set<Waiter>()
   readonly #isSearchOver: () => boolean
-  /** They are about to be looked after. */
+  /** A check of the waiters is scheduled. */
   #isDue = false
 
   /** @param size - how many members there are @param isSearchOver - see {@link Search} */
@@ -78,7 +78,7 @@ export class Readiness {
     this.#isSearchOver = isSearchOver
   }
 
-  /** @param ifThere - only members are waited for that there are @throws NameTakenError */
+  /** @param ifThere - fewer members will do once the search is over @throws NameTakenError */
   isReady (wanted: number, ifThere = false): boolean {
     const names = this.#names()
     if (names.taken !== undefined) throw names.taken
@@ -107,7 +107,7 @@ export class Readiness {
   }
 
   /**
-   * Looks after those who wait, at the end of what runs now: a table tells of one member after the other, and the last one may have this
+   * Checks the waiters once the running code has finished: a member table adds one member after the other, and the last one may have this
    * node's name.
    */
   recheck (): void {
@@ -129,14 +129,14 @@ export class Readiness {
     }
   }
 
-  /** Nobody needs to wait any longer. */
+  /** Rejects all waiters. */
   fail (reason: Error): void {
     for (const { finish } of this.#waiting) finish(reason)
   }
 }
 
-// Whether this node's name is another live process's, which has it for longer. Who has died is not told from who has not by what others
-// say: after a crash the next process is there under the name before anybody has noticed. So that one is asked.
+// Finds out whether another live process has had this node's name for longer. The membership cannot tell: after a crash, the next process
+// starts under the name before any member has noticed the death. So this node pings the holder of the name.
 
 export interface NameCheckInit {
   self: string
@@ -144,20 +144,20 @@ export interface NameCheckInit {
   view: View
   /** Resolves when a member answers, rejects when it does not. */
   ping: (id: string) => Promise<void>
-  /** The answer is known, and may be another one than before. */
+  /** Called when a check has ended. Its result may differ from the last one. */
   onAnswer: (taken: NameTakenError | undefined) => void
   clock: Clock
   log: Logger
 }
 
-/** Milliseconds until one is asked again that did not answer and is a member all the same. */
+/** Milliseconds until a holder of the name that did not answer, but is still a member, is pinged again. */
 const ASKED_AGAIN_AFTER = 1_000
 
 export class NameCheck {
-  /** Why this node is not on the ring; undefined = it is, or was not found out not to be. */
+  /** Why this node is not on the ring; undefined = no other holder of its name has answered. */
   taken: NameTakenError | undefined
   readonly #init: NameCheckInit
-  /** Who is being asked. */
+  /** The id of the holder that is being pinged. */
   #asked: string | undefined
   #timer: Timer | undefined
 
@@ -165,12 +165,12 @@ export class NameCheck {
     this.#init = init
   }
 
-  /** Nobody knows yet whether this node keeps its name. */
+  /** A ping is under way that decides whether this node keeps its name. */
   get isPending (): boolean {
     return this.#asked !== undefined
   }
 
-  /** What was found out is forgotten: the node stops. */
+  /** Forgets the result, when the node stops. */
   clear (): void {
     this.#asked = this.taken = undefined
     this.#cancelNext()
@@ -181,7 +181,7 @@ export class NameCheck {
     const { self, name, view, ping, onAnswer, log } = this.#init
     this.#cancelNext()
     const holder = view.holder(name)
-    // one that is about to leave has given its name up
+    // if this node is about to leave, it has given up its name
     const hasGivenUp = view.get(self)?.weight === 0
     const other = holder === self || hasGivenUp ? undefined : holder
     if (this.#asked === other && other !== undefined) return
@@ -198,7 +198,7 @@ export class NameCheck {
       this.#asked = undefined
       this.taken = taken
       if (taken !== undefined) log.error('%s', taken.message)
-      // whether it is dead the membership will say; it may also be busy, or not to be reached from here
+      // the membership decides whether the holder is dead; it may only be busy, or unreachable from here
       else this.#timer = this.#init.clock.setTimeout(() => { this.check() }, ASKED_AGAIN_AFTER)
       onAnswer(taken)
     }

@@ -1,4 +1,4 @@
-// What one member is still to be brought by this one, and how it is sent: many values in a frame.
+// Queues the values that this member has to send to one other member, and sends them, many in a frame.
 //
 //   this member ── GIVE: values that the other one owns now, or COPY: second copies. With them, the removals that this member had heard of ──► the other one
 //   this member ◄── the number of its bond with the other one, for the next frame; and which values that has refused, for they may be old ──
@@ -29,15 +29,15 @@ export interface RecipientInit {
   groups: ReadonlyMap<string, GroupServer>
   network: Pick<Others, 'peer'>
   coherence: Pick<Coherence, 'standing' | 'takeOverCheck'>
-  /** For members of earlier versions, which are told of keys and come for the values. */
+  /** Used for members of earlier versions, which are offered keys and fetch the values themselves. */
   makeOffers: MakeOffers
-  /** Told of all values that were to go to a new owner, and of those that it has now. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
+  /** Reports the keys that were meant for a new owner, and which of them it has taken. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
   onGiven: (group: string, keys: readonly string[], taken: ReadonlySet<string>, isOver: boolean) => void
-  /** Second copies are there. @param refused - positions of those that are not */
+  /** Second copies have arrived. @param refused - positions of those that the member did not keep */
   onCopied: (id: string, group: string, values: readonly SentValue[], refused: readonly number[]) => void
-  /** Values of this node's own are at the one that is to have its place. @param bytes - that they take here */
+  /** Values that this node owns have arrived at its heir. @param bytes - the memory that they take here */
   onBequeathed: (count: number, bytes: number) => void
-  /** Second copies were not kept: they are to be brought to whoever is to have them now. */
+  /** Second copies were not kept: they must be queued again, for the member that should have them now. */
   onReturned: (group: string, keys: readonly string[]) => void
   /** The member may have none of the second copies that it was sent before. */
   onLost: (id: string) => void
@@ -45,19 +45,19 @@ export interface RecipientInit {
   log: Logger
 }
 
-/** More second copies than this do not wait for a silent member: it is sent all of them anew. */
+/** If more than this waits for a silent member, its queued second copies are dropped: it is sent all of them again later. */
 export const MAX_WAITING = 8_192
-/** Frames with values for a new owner that are on their way together. */
+/** The most frames that are on their way to a new owner or an heir at once. */
 const MOST_UNDER_WAY = 4
-/** Milliseconds until it is seen that somebody waits, after a large value. */
+/** The pause after a frame is taken in steps of this many milliseconds, so that a waiting caller is noticed even after a large value. */
 const LONGEST_PAUSE = 10
 
 const NOTHING: ReadonlySet<string> = new Set()
 
-/** All that this node has of a group, for the member that is to have its place. */
+/** All values that this node owns in a group, for its heir. */
 export interface GroupEstate { readonly group: string, readonly format: string, readonly estate: Estate }
 
-/** What a frame brings, and what becomes of that. */
+/** The content of a frame, and what to do when it has arrived or has failed. */
 interface Shipment {
   readonly message: typeof COPY
   readonly copies: Copies
@@ -66,34 +66,34 @@ interface Shipment {
   readonly takeBack: () => void
 }
 
-/** Somebody waits for a second copy. */
+/** A second copy that a caller waits for. */
 interface Awaited extends KeyOfGroup { readonly done: () => void }
 
 export class Recipient {
   readonly id: string
-  /** It did not answer the last time. */
+  /** The member did not answer the last time. */
   isSilent = false
-  /** It is to have second copies. */
+  /** The member holds second copies for this node, or is about to. */
   hasCopies = false
-  /** Milliseconds that pass for each value that it owns now: after a change of the ring all are busy, and it finds what it wants at once by itself. */
+  /** Pause per value that the member owns now, in milliseconds: after a change of the ring all members are busy, and the member fetches urgent values itself. */
   pace = 0
-  /** It is to have the place of this node, which is about to stop: its second copies do not wait. */
+  /** The member will take the place of this node, which is about to stop: its second copies are sent without pauses. */
   isHeir = false
   readonly #init: RecipientInit
   /** By group, keys that the member owns now, and keys of second copies. */
   readonly #gifts = new Map<string, Set<string>>()
   readonly #copies = new Map<string, Set<string>>()
-  /** The next one to be sent from comes first. */
+  /** The values for the heir, by group. The next frame comes from the first group. */
   #estates: GroupEstate[] = []
-  /** Removals that the member was told of with them. */
+  /** How many of this node's removals the frames of the estates have covered so far. */
   #told = 0
   #awaited: Awaited[] = []
   /** Second copies that the member has refused, having heard of a removal that this node has not heard of. */
   #refused: KeyOfGroup[] = []
-  /** The number for the next frame: each that is kept counts it up. 0 = it is not known. */
+  /** The bond's number for the next frame; each frame that the member keeps counts it up. 0 = unknown. */
   #bond = 0
   #underWay = 0
-  /** So much waited for the member while it was silent that it is to be sent everything. */
+  /** Queued second copies were dropped while the member was silent, so it must be sent all of them again. */
   #hasDropped = false
   #sending: Promise<void> | undefined
   #isReleased = false
@@ -123,7 +123,7 @@ export class Recipient {
     this.#hasDropped = true
   }
 
-  /** Sends all that there is, as second copies. Resolves as {@link send}. */
+  /** Sends the heir all values of `estates`, as second copies. Resolves as {@link send}. */
   bequeath (estates: readonly GroupEstate[]): Promise<void> {
     this.isHeir = this.hasCopies = true
     this.#estates = [...estates]
@@ -134,12 +134,12 @@ export class Recipient {
   copied (group: string, key: string): Promise<void> {
     this.hasCopies = true
     const copied = new Promise<void>(resolve => { this.#awaited.push({ group, key, done: resolve }) })
-    // behind the removal of what was there before, which is told in this tick
+    // the copy must follow the removal of the old value, which is announced in this tick
     rightAfter(() => { void this.send() })
     return copied
   }
 
-  /** Gives back the keys of second copies that nobody waits for. */
+  /** Removes and returns the queued second copies that no caller waits for. */
   takeCopies (): KeyOfGroup[] {
     const keys = [...this.#copies].flatMap(([group, keys]) => [...keys].map(key => ({ group, key })))
     this.#copies.clear()
@@ -150,7 +150,7 @@ export class Recipient {
     return this.#refused.splice(0)
   }
 
-  /** What the member owns is not brought there any more. */
+  /** Stops sending the values that the member owns now, or will own as the heir. */
   stopGiving (): void {
     this.#estates = []
     this.#gifts.clear()
@@ -158,7 +158,7 @@ export class Recipient {
     this.#giving = new AbortController()
   }
 
-  /** The member is sent nothing more. Those who wait go on. */
+  /** Stops sending to the member, and lets waiting callers go on. */
   release (): void {
     this.#isReleased = true
     this.#letGo()
@@ -174,7 +174,7 @@ export class Recipient {
     const { clock, coherence: { standing } } = this.#init
     const underWay = new Set<Promise<void>>()
     do {
-      // it was frozen: what it has may be old
+      // this node was frozen, so its values may be old
       if (clock.now() >= standing.until) await standing.regain()
       const isOwner = this.#awaited.length === 0 && this.#gifts.size > 0
       const most = (isOwner || this.isHeir) && this.#bond !== 0 && this.pace === 0 ? MOST_UNDER_WAY : 1
@@ -186,7 +186,7 @@ export class Recipient {
     this.#sending = undefined
   }
 
-  /** As much as fits of one group. @param isOwner - what the member owns now, else second copies */
+  /** Sends one frame, with as many values of one group as fit. @param isOwner - true = values that the member owns now; false = second copies */
   async #sendFrame (isOwner: boolean): Promise<void> {
     const { network, clock, onLost, log } = this.#init
     const { message, copies, bytes, arrived, takeBack } = this.#nextLoad(isOwner)
@@ -197,7 +197,7 @@ export class Recipient {
       if (answer.bond === 0) throw new Error('it has no contact with this node')
       this.isSilent = false
       this.#underWay--
-      // those that are under way have the wrong number if this one was not kept
+      // the frames under way have the wrong number if this one was not kept
       if (this.#underWay === 0) this.#bond = answer.bond
       else if (!answer.isKept) this.#bond = 0
       if (answer.isKept) arrived(answer.refused)
@@ -215,7 +215,7 @@ export class Recipient {
       if (isOwner && err instanceof UnsupportedProtocolError) {
         await this.#offer()
       } else if (err instanceof GroupNotFoundError) {
-        // it is brought everything when it has the group: the ring is another one then
+        // when the member begins the group, the ring changes, and it is sent everything
         this.#drop(copies.group)
       } else {
         log('%s does not take what it is to have - %e', this.id, err)
@@ -225,7 +225,7 @@ export class Recipient {
     }
   }
 
-  /** Without a number, nothing is kept, and the member is only asked for one. */
+  /** Builds the next frame. Without a bond's number the member keeps nothing, so the frame is empty and only asks for one. */
   #nextLoad (isOwner: boolean): Shipment {
     const bond = this.#bond
     if (bond === 0) this.#told = 0
@@ -236,7 +236,7 @@ export class Recipient {
     return this.#loadOfKeys(bond, isOwner)
   }
 
-  /** First what a caller waits for. */
+  /** Builds a frame from queued keys, first those that a caller waits for. */
   #loadOfKeys (bond: number, isOwner: boolean): Shipment {
     const { groups, coherence: { takeOverCheck }, onGiven, onCopied, onReturned } = this.#init
     const { signal } = this.#giving
@@ -277,7 +277,7 @@ export class Recipient {
     }
   }
 
-  /** Of one group after the other, so that what was used last of each goes first. @returns undefined = all of it has been sent, or each value has to go with what was removed of it */
+  /** Builds a frame for the heir. The groups take turns, so the most recently used values of each go first. @returns undefined = all are sent, or each value must go with its own removals */
   #loadOfEstate (bond: number): Shipment | undefined {
     const { clock, coherence: { takeOverCheck }, onBequeathed } = this.#init
     const { signal } = this.#giving
@@ -314,7 +314,7 @@ export class Recipient {
     return undefined
   }
 
-  /** The member speaks an earlier version: it is told of the keys that it owns now, and comes for their values. Never rejects. */
+  /** The member speaks an earlier version: this node offers it the keys that it owns now, and it fetches their values. Never rejects. */
   async #offer (): Promise<void> {
     const { makeOffers, onGiven, log } = this.#init
     const { signal } = this.#giving
@@ -339,7 +339,7 @@ export class Recipient {
     this.#dropGifts(group)
   }
 
-  /** Those who wait for a second copy go on: it is sent later. */
+  /** Lets callers that wait for a second copy go on; the copy is sent later. Gives up on the values that the member owns now. */
   #letGo (): void {
     for (const { group, key, done } of this.#awaited.splice(0)) {
       this.add(group, key, false)

@@ -1,8 +1,8 @@
-// Brings values to the members that are to have them (ring/placement.ts) and have not confirmed that they do, the ones used last first:
+// Sends values to the members that should have them (ring/placement.ts) and have not confirmed them, the most recently used first. When, and what:
 //
 //   a value is new                      its second copy
 //   the ring has changed                what other members own now, and second copies that belong elsewhere now
-//   this member is about to stop        all that it has: to the member that is to have its place, as second copies, before that owns it; else to those that own it then
+//   this member is about to stop        all its values: to its heir, as second copies, before the heir takes its place on the ring; else to their next owners
 //
 // recipient.ts sends them, and keeper.ts takes them in at the other end.
 
@@ -26,46 +26,46 @@ export interface ReplicatorInit extends Omit<RecipientInit, 'onGiven' | 'onCopie
 export interface HandOverLimits {
   /** Milliseconds. */
   timeout: number
-  /** Of entries, their keys and bookkeeping counted. */
+  /** Counts whole entries, with their keys and bookkeeping. */
   maxBytes: number
 }
 
 /** Keys that are looked at in one go. */
 const KEYS_PER_LOOK = 512
-/** Changes of the ring while second copies are looked through, after which all are sent. */
+/** If the ring changes more often than this before a sweep ends, all second copies are sent again. */
 const MOST_RINGS = 16
-/** New values of one group, for each recipient, that are sent without a wait for more: of a kilobyte each they fill a frame, and they are still in the processor's cache. */
+/** This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a frame, and they are still in the processor's cache. */
 const ENOUGH_NEW = 48
-/** Before what a new owner did not take is brought again: it may not have heard of the change, or not have the group yet. */
+/** Milliseconds before values that a new owner did not take are sent again: it may not have heard of the change, or not have the group yet. */
 const PAUSES = [200, 400, 1_000, 3_000, 10_000]
-/** Milliseconds that pass for each value that a new owner is brought after a change of the ring, when all are busy. It fetches what it wants before. */
+/** Pause per value sent to a new owner after a change of the ring, in milliseconds: all members are busy then. The owner fetches what it needs sooner. */
 const UNHURRIED = 3
-/** So long a hand-over after a change of the ring may take, however much there is. */
+/** The pause per value shrinks so that a hand-over after a change of the ring fits into this time, however many values wait. */
 const BROUGHT_WITHIN = TAKE_OVER_WINDOW / 3
-/** In a longer pause nobody is expected to be late any more. */
+/** During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the change. */
 const LATE = 400
-/** So often the heir of this node is brought what it has not. */
+/** The most rounds in which this node sends its heir the values that it still lacks. */
 const MOST_TURNS = 3
-/** So often at a stop, and again as long as it brings something. */
+/** The pauses at a stop. A retry in which values are taken is repeated. */
 const HURRIED_PAUSES = PAUSES.slice(0, 2)
 
 /** Values on their way to new owners, because of one change of the ring or a stop. */
 class HandOver {
   readonly reason: HandOverProgress['reason']
-  /** Aborted = it is over. */
+  /** Aborted when the hand-over has ended. */
   readonly controller = new AbortController()
   readonly maxBytes: number
-  /** Bytes that may still go of a group; absent = all. */
+  /** By group, the bytes that may still be sent; absent = no limit. */
   readonly room: Map<string, number>
-  /** Of a stop: by group, keys whose new owners have them. */
+  /** Only at a stop: by group, the keys whose values the new owners have taken. */
   readonly given = new Map<string, Set<string>>()
   offered = 0
   taken = 0
   bytes = 0
-  /** Keys of this round that were brought and not answered yet, and those that were not taken. */
+  /** Counts of this round's keys: `open` ones await an answer, `left` ones were not taken. */
   open = 0
   left = 0
-  /** It was brought in vain for as long as members need to hear of a change. */
+  /** The hand-over is in a long pause: new owners have not taken values for as long as members need to hear of a change. */
   isPausing = false
   onAnswered = (): void => {}
 
@@ -75,7 +75,7 @@ class HandOver {
     this.room = room
   }
 
-  /** What came before is part of it. */
+  /** Continues the counts of an earlier hand-over. */
   goOnFrom ({ offered, taken, bytes }: HandOver): void {
     Object.assign(this, { offered, taken, bytes })
   }
@@ -88,7 +88,7 @@ class HandOver {
 
 export class Replicator {
   readonly #init: ReplicatorInit
-  /** By id, the members that are brought something. */
+  /** The members that this node sends values to, by id. */
   readonly #recipients = new Map<string, Recipient>()
   #isOpen = false
 
@@ -96,13 +96,13 @@ export class Replicator {
   readonly #new = new Map<string, Set<string>>()
   #newTimer: Timer | undefined
   #checkTimer: Timer | undefined
-  /** Members that may have none of the second copies that they are to have. */
+  /** Members that may have lost their second copies, and are sent all of them again. */
   readonly #anew = new Set<string>()
-  /** By which all second copies have been sent, and those after it. */
+  /** The rings of the last complete sweep, then those of the sweeps begun since. */
   #rings: Rings[]
   #sweeps = 0
 
-  /** The member that is to have the place of this node, which is about to stop. */
+  /** The member that will take the place of this node, which is about to stop. */
   #heir: string | undefined
   #handOver: HandOver | undefined
   #handOverTimer: Timer | undefined
@@ -147,7 +147,7 @@ export class Replicator {
   ringChanged (): void {
     const { view, clock } = this.#init
     if (!this.#isOpen) return
-    // a stop goes on: what one member has not taken by then is brought to the next one
+    // the hand-over of a stop continues: values that one member has not taken yet go to the next owner
     const isStopping = this.#handOver?.reason === 'stop' && !this.#handOver.controller.signal.aborted
     if (!isStopping) this.#endHandOver()
     const waiting = [...this.#recipients.values()].flatMap(recipient => {
@@ -165,7 +165,7 @@ export class Replicator {
     this.#handOverTimer = clock.setTimeout(() => { void this.#bring(handOver, PAUSES, TAKE_OVER_WINDOW) }, HAND_OVER_DELAY)
   }
 
-  /** Who is to be brought a value that this member has. @param isMoved - it waits for its new owner, else it is this member's own */
+  /** The member that a value of this node should be sent to. @param isMoved - true = the value waits for its new owner; false = this node owns it */
   #recipientOf (group: string, key: string, isMoved: boolean): Recipient | undefined {
     const { self, view, clock } = this.#init
     const [owner, second] = view.placement(key, isMoved ? 1 : 2, group)
@@ -181,7 +181,7 @@ export class Replicator {
     return recipient
   }
 
-  /** @returns whether there is somebody to bring it to */
+  /** @returns whether the value has a recipient */
   #add (group: string, key: string, isMoved: boolean): boolean {
     const recipient = this.#recipientOf(group, key, isMoved)
     recipient?.add(group, key, isMoved)
@@ -192,7 +192,7 @@ export class Replicator {
     for (const recipient of this.#recipients.values()) if (recipient.waiting > 0) void recipient.send()
   }
 
-  /** Goes through values, a few at a time, while `look` has some of them sent. @returns false = it was given up */
+  /** Calls `look` for each value, in batches, and sends what it has queued after each batch. @returns false = `isOver` ended it early */
   async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
@@ -210,7 +210,7 @@ export class Replicator {
 
   // ---- second copies ----
 
-  /** A value of this node's own is new. */
+  /** This node has stored a new value that it owns. Schedules its second copy. */
   stored (group: string, key: string): void {
     const { view, groups } = this.#init
     if (!this.#isOpen || (this.#heir === undefined && (!view.hasSeveralKeepers || groups.get(group)?.hasCopies !== true))) return
@@ -239,9 +239,9 @@ export class Replicator {
     return within(this.#init.clock, COPY_PATIENCE, to.copied(group, key), () => { to.isSilent = true })
   }
 
-  /** Members whose bond with this node has ended say so when they are next sent something. */
+  /** Sends each holder of second copies a frame, even an empty one: the answer tells whether its bond with this node has ended. */
   readonly #check = (): void => {
-    // one that has left in order stays among them until the ring changes again
+    // a member that has left cleanly stays among the recipients until the ring changes again
     const recipients = [...this.#recipients.values()].filter(({ id, hasCopies }) => hasCopies && this.#init.view.get(id) !== undefined)
     this.#checkTimer = recipients.length === 0 ? undefined : this.#init.clock.setTimeout(this.#check, COPY_CHECK)
     for (const recipient of recipients) {
@@ -250,15 +250,15 @@ export class Replicator {
     }
   }
 
-  /** Finds what has another place for its second copy than when this was last done, and all that members are to have who may have lost it. */
+  /** Sends the second copies that belong at another member since the last sweep, and all those of members that may have lost theirs. */
   async #sweep (): Promise<void> {
     const { self, view, groups } = this.#init
     const number = ++this.#sweeps
-    // all that this node owns goes to another place anyway
+    // all values that this node owns go to its heir anyway
     if (this.#heir !== undefined) return
     const before = this.#rings
     const now = view.rings(groups.keys())
-    // what has been sent meanwhile went by this one, which may be gone before the sweep is over
+    // copies sent from now on follow this ring, which may change again before the sweep is over
     if (before.length <= MOST_RINGS) this.#rings = [...before, now]
     const anew = new Set(this.#anew)
     // new values are sent in any case
@@ -285,7 +285,7 @@ export class Replicator {
     return this.#others > 0 && [...this.#init.groups.values()].some(({ memory }) => memory.items > 0)
   }
 
-  /** Whether something waits to be brought to its new owner, or is just being; but for what was not taken three times. */
+  /** Whether values wait for their new owners, or are being sent. False in the long pauses after three tries have failed. */
   get isPending (): boolean {
     return this.#handOver?.controller.signal.aborted === false && !this.#handOver.isPausing && [...this.#init.groups.values()].some(({ memory }) => memory.hasMoved)
   }
@@ -307,7 +307,7 @@ export class Replicator {
     await this.#bring(handOver, HURRIED_PAUSES, timeout)
   }
 
-  /** Brings all that this node owns to the member that is to have its place. Gets are answered here until then. Never rejects; resolves when it is done, or its limits are reached. */
+  /** Sends all values that this node owns to its heir, while this node goes on answering gets. Never rejects; resolves when it is done, or its limits are reached. */
   async bequeath (heir: string, { timeout, maxBytes }: HandOverLimits): Promise<void> {
     this.#endHandOver()
     const handOver = this.#handOver = new HandOver('stop', maxBytes)
@@ -324,7 +324,7 @@ export class Replicator {
     const estates = [...this.#init.groups].map(([group, { format, memory }]) => ({ group, format, estate: memory.estate() }))
     handOver.offered = estates.reduce((sum, { estate }) => sum + estate.size, 0)
     await to.bequeath(estates)
-    // what was not taken, and what goes by itself
+    // then key by key: the values that the heir refused, or that the bulk transfer left out
     for (let isLeft = true, turn = 0; isLeft && turn < MOST_TURNS && !signal.aborted; turn++) {
       isLeft = false
       await this.#goThrough(this.#due(handOver, false), ({ group, key }) => {
@@ -357,8 +357,8 @@ export class Replicator {
   }
 
   /**
-   * Bytes of each full group that the others are brought. They may be as full as this one: what it has hardly used would take the place of what they use.
-   * A member that has just come has room: values still wait here for it.
+   * Limits the bytes of each full group that a stop hands over. The others may be full too: values that this node hardly used would evict ones that they use.
+   * There is no limit while values wait here for a new owner: a member that has just joined has room.
    */
   #room (): Map<string, number> {
     const groups = [...this.#init.groups]
@@ -389,7 +389,7 @@ export class Replicator {
       const { taken } = handOver
       // a member that is frozen may take longer to be found silent than there is time
       await Promise.race([this.#bringOnce(handOver), over])
-      // what has grown old meanwhile was not taken, and nobody misses it
+      // a value that has expired meanwhile was not taken, and nobody misses it
       if (handOver.left + handOver.open === 0 || this.#due(handOver).next().done === true) break
       if (handOver.reason === 'stop' && turn > 0 && handOver.taken > taken) turn--
     }
@@ -413,13 +413,13 @@ export class Replicator {
       if (!owners.has(to.id)) void this.#keepInTouch(to.id)
       owners.add(to.id)
       handOver.open++
-      // what is brought again is not counted twice, and what was removed meanwhile was brought all the same
+      // a value that is sent again counts once, and one that was removed meanwhile still counts as offered
       handOver.offered = Math.max(handOver.offered, handOver.taken + handOver.left + handOver.open)
     }, () => signal.aborted)
     if (handOver.open > 0) await new Promise<void>(resolve => { handOver.onAnswered = resolve })
   }
 
-  /** What waits for new owners, as far as it may go. @param isMoved - false = what this node owns, for its heir */
+  /** Yields the values that wait for new owners, within the hand-over's byte limits. @param isMoved - false = the values that this node owns, for its heir */
   * #due ({ maxBytes, room, bytes, given }: HandOver, isMoved = true): Generator<KeyOfGroup> {
     const left = new Map(room)
     let all = bytes
@@ -434,7 +434,7 @@ export class Replicator {
     }
   }
 
-  /** While there is something for a member here, this node may answer with it: see MovedLease. */
+  /** Keeps up contact with a new owner, so that this node may answer with the values that wait for it: see MovedLease. */
   async #keepInTouch (id: string): Promise<void> {
     const { network, clock } = this.#init
     const lease = await network.peer(id).touch()
@@ -476,7 +476,7 @@ function pauseUnless (clock: Clock, ms: number, over: Promise<void>): Promise<vo
   })
 }
 
-/** Values of each group, the one used last first: one of each group after the other. */
+/** Yields one value of each group in turn, the most recently used first. */
 function * inTurns (groups: ReadonlyMap<string, GroupServer>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
   let sources = [...groups].map(([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
   while (sources.length > 0) {

@@ -1,5 +1,5 @@
-// What a node is once one knows who the members are and how to reach them: the ring, requests, and the
-// coherence of what members hold. Apart from the network, so that it also runs in virtual time.
+// The core of a node, given its members and a way to reach them: the ring, requests, and the
+// coherence of what members hold. It is kept apart from the real network, so that it also runs in virtual time.
 
 import { Coherence } from '../coherence/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../errors.js'
@@ -36,7 +36,7 @@ import type { Membership } from '../membership/membership.js'
 import type { Removal, Replacement } from '../wire/removal.js'
 import type { PeerId } from '@libp2p/interface'
 
-/** Milliseconds between two looks whether this node has what is its own. */
+/** Milliseconds between two checks whether this node has received the values of its keys. */
 const SETTLE_LOOK = 20
 
 export interface RingCoreInit extends RosterInit {
@@ -46,11 +46,11 @@ export interface RingCoreInit extends RosterInit {
   /** Milliseconds that a member has to answer when another one wants to know whether it does. */
   probeTimeout: number
   observer?: NetworkInit['observer']
-  /** What this node tells of itself. */
+  /** Returns this node's figures to a member that asks. */
   figures: (question: FiguresQuestion) => Figures
-  /** A member that leaves tells its last day. */
+  /** A leaving member has sent the figures of its last day; see metrics/day.ts. */
   onDay?: ((day: Uint8Array) => void) | undefined
-  /** Somebody has said at another member that one which died is not coming back. */
+  /** Another member reports that a dead member was dismissed: it is not coming back. */
   onDismiss?: ((member: { name: string, id: string }) => void) | undefined
   network: Pick<NetworkInit, 'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'>
   makeOffers: MakeOffers
@@ -58,9 +58,9 @@ export interface RingCoreInit extends RosterInit {
   takePlace?: SuccessionInit['take'] | undefined
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
-  /** A peer is refused, for what it did: nothing is to be left of it. */
+  /** A peer is refused for misbehaving: its connections should be closed. */
   onRefused?: (id: string) => void
-  /** It may be a member again. */
+  /** A peer's refusal has ended: it may be a member again. */
   onReadmitted?: (id: string) => void
 }
 
@@ -168,7 +168,7 @@ export class RingCore {
     this.coherence.onRingChange()
   }
 
-  /** Resolves when this node has what others had of its own, or when that takes long. */
+  /** Resolves when no other member has values left that this node owns now, or after SETTLE_PATIENCE. */
   async settled (): Promise<void> {
     const { groups, clock } = this.#init
     const end = clock.now() + SETTLE_PATIENCE
@@ -199,7 +199,7 @@ export class RingCore {
     this.names.check()
     if (kind === 'join') {
       this.coherence.onJoin(member.peerId.toString())
-      // what becomes its own may be answered from here only while there is contact with it
+      // this node may serve values whose keys go to the new member only while it is in contact with that member
       void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
     } else this.#lose(member.peerId, kind === 'leave' || hasEnded)
     this.succession.membersChanged(kind)
@@ -207,9 +207,9 @@ export class RingCore {
   }
 
   /**
-   * From now on a member is told of nothing, although its streams may be open still: 1. it is taken for dead,
-   * being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. One that leaves may be asked once
-   * more, for it loads what it was asked for; who waits for one that was given up goes elsewhere.
+   * Ends the streams of a lost member, which is told of no removals from now on. If they stayed open: 1. it is taken for dead,
+   * being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. A member that leaves may be asked once
+   * more, for it loads what it was asked for; a get that waits for a member that was given up goes elsewhere.
    *
    * @param isCertain - it has left, or its process has ended: gets need not wait until the other members have given it up, too
    */
@@ -219,7 +219,7 @@ export class RingCore {
     this.coherence.onLost(id)
   }
 
-  /** It is off the ring here until it may come back: its keys have their next owner meanwhile, and it is told and asked nothing. */
+  /** Takes a refused peer off this node's ring until it may come back: its keys have their next owner meanwhile, and it is told and asked nothing. */
   #refuse (id: string): void {
     this.network.peer(id).endStreams(new ConnectionLostError('it is refused, for what it sent'))
     this.roster.drop(id, 'fail')
@@ -238,7 +238,7 @@ export class RingCore {
     this.#returned(TAKE_OVER_WINDOW)
   }
 
-  /** What a member offers that this node owns now. @throws GroupNotFoundError @throws PeerUnreachableError when it is no member */
+  /** Takes over the values that a member offers for keys that this node owns now. @throws GroupNotFoundError @throws PeerUnreachableError when it is no member */
   async take (from: string, { group, keys }: Offer): Promise<boolean[]> {
     this.#checkMember(from)
     await this.coherence.toldAll()
@@ -262,7 +262,7 @@ export class RingCore {
     this.#init.onRing()
   }
 
-  /** On behalf of a member that does not hear another one. Strangers are not looked for. */
+  /** Probes a member on behalf of another one that cannot hear it. A peer that is no member here is not probed. */
   async #probe (id: string): Promise<Probed> {
     return this.view.get(id) === undefined ? 'gone' : this.network.hears(id, this.#init.probeTimeout)
   }
@@ -274,7 +274,7 @@ export class RingCore {
   }
 }
 
-// How a member goes. Where another one is to have its place, that one is brought the values first, and nobody waits for a process that has just started. Then the member says that it owns nothing any more, and
+// How a member leaves. If it has an heir, a member that will take its place, it sends the heir its values first, so that no get waits for a process that has just started. Then the member says that it owns nothing any more, and
 // hands over what is left while it goes on answering. Then it says goodbye.
 
 export interface Departing {
@@ -283,7 +283,7 @@ export interface Departing {
   clock: Clock
 }
 
-/** Of the time that a hand-over may take, for the member that is to have this one's place: if it hangs, the others are brought the values used last. */
+/** The heir's share of the hand-over's time: if the heir hangs, the rest is left to send the other members the most recently used values. */
 const HEIR_SHARE = 3 / 4
 
 /** Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it. */
@@ -298,12 +298,12 @@ export async function handOver ({ membership, core: { succession, replicator }, 
   await replicator.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
 }
 
-/** Resolves when the others know that this member goes, or that takes long. */
+/** Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. */
 export async function sayGoodbye (membership: Pick<Membership, 'leave'>, clock: Clock): Promise<void> {
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
 
-// What a group asks of the cluster: of the ring, of what was on it before, of other members, and removals everywhere.
+// A group's access to the cluster: the ring, past rings, other members, and cluster-wide removals.
 
 export interface RingPeersInit {
   network: Network
@@ -319,7 +319,7 @@ export class RingPeers extends GroupRing implements Peers {
   readonly #init: RingPeersInit
   readonly #group: string | undefined
 
-  /** @param group - whose keys are asked for; undefined = those of groups that all members have */
+  /** @param group - the group whose ring is used; undefined = the ring of all members */
   constructor (init: RingPeersInit, group?: string) {
     super(init.roster.view, group)
     this.#init = init
@@ -328,7 +328,7 @@ export class RingPeers extends GroupRing implements Peers {
     this.standing = init.coherence.standing
   }
 
-  /** The same for a group of this node's. */
+  /** The RingPeers for one of this node's groups. */
   of (group: string): RingPeers {
     return new RingPeers(this.#init, group)
   }
@@ -342,7 +342,7 @@ export class RingPeers extends GroupRing implements Peers {
   }
 
   lacksLoader (member: string): boolean {
-    // a released member that says nothing of its groups is no store
+    // a member of an earlier release announces no groups either, but is no store
     if (this.#init.roster.view.isSilent(member) && this.network.peer(member).understands({ minor: 2 }) !== false) return false
     if (this.#group !== undefined) this.#init.roster.rest(member, this.#group)
     return true
@@ -379,7 +379,7 @@ export class RingPeers extends GroupRing implements Peers {
 
   isTold (key: string, since: number): boolean {
     const { network, roster: { view } } = this.#init
-    // who is gone for certain has its successor see to removals
+    // if the owner is gone for certain, its successor handles removals
     const id = view.owners(key, MAX_ASKED, this.#group).find(id => id === this.self || !network.peer(id).isGone)
     if (id === undefined || id === this.self) return id === this.self
     const { lease } = network.peer(id)

@@ -1,5 +1,5 @@
-// Who is on this node's ring: what the membership says, less whom the user removed. A change of the
-// ring is told to the groups and to the application.
+// Keeps this node's ring: the members that the membership reports, minus those that the user removed. Tells the groups
+// and the application when the ring changes.
 
 import { rightAfter } from '../clock.js'
 import { MAX_MEMBERS } from '../constants.js'
@@ -18,17 +18,17 @@ export interface RosterInit {
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
-  /** A member has left or died. Called after the ring has changed, and also where it stays: a member that stops in order has no keys by then. */
+  /** A member has left or died. Called after the ring has changed, and also if it has not: a member that stops cleanly owns no keys by then. */
   onGone?: (id: string) => void
-  /** This node has each group; see store-groups.ts. @default false */
+  /** This node is a store, which has every group; see store-groups.ts. @default false */
   isStore?: boolean | undefined
-  /** A member tells of other groups than before. */
+  /** A member has announced a change of its groups. */
   onGroups?: (() => void) | undefined
   /** Whether a peer may be a member at all. @default everybody */
   mayJoin?: ((id: string) => boolean) | undefined
   /** This node may be without a place on the ring for a while: see succession.ts. */
   mayLackPlace?: boolean
-  /** Whether a member has another group of that name than this node. @default nobody */
+  /** Whether a member's group of that name is a different group from this node's. @default nobody */
   isOther?: ((member: string, group: string) => boolean) | undefined
 }
 
@@ -71,12 +71,12 @@ export class Roster {
     if (this.#excluded.size > MAX_EXCLUDED && oldest !== undefined) this.#excluded.delete(oldest)
   }
 
-  /** Only the user's word brings back whom the user removed. */
+  /** Undoes an exclusion. Only the user can bring back a member that the user removed. */
   include (id: string): void {
     this.#excluded.delete(id)
   }
 
-  /** Takes in what the membership has found. */
+  /** Applies a change that the membership reports. */
   apply ({ kind, member: record, hasEnded }: MemberChange): void {
     if (kind === 'leave' || kind === 'fail') {
       this.drop(record.id, kind, hasEnded)
@@ -91,7 +91,7 @@ export class Roster {
       this.#init.onMember('join', put.member)
     }
     if (put.groupsChanged) this.#init.onGroups?.()
-    // who only asks may come for a moment, and has groups of which it owns nothing
+    // a member of weight 0 may stay only for a moment, and owns no keys of its groups
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
   }
 
@@ -101,22 +101,22 @@ export class Roster {
     this.past.begin(group)
   }
 
-  /** A member says that it has not a group of this node's: the group's keys fall to the others. */
+  /** A member says that it lacks one of this node's groups. If it was only expected to have the group, its keys fall to the others. */
   deny (member: string, group: string): void {
     if (this.view.deny(member, group)) this.#ringChanged()
   }
 
-  /** A member that was asked for a value of a group has neither that nor a loader: the group's keys fall to those that load. */
+  /** A member has answered that it has neither the value nor a loader: its keys of the group fall to the members that load. */
   rest (member: string, group: string): void {
     if (this.view.rest(member, group)) this.#ringChanged()
   }
 
-  /** A member asks for a value of a group: it has it, whatever it said before. */
+  /** A member asks for a value of a group, so it has the group, whatever it said before. */
   affirm (member: string, group: string): void {
     if (this.view.affirm(member, group)) this.#ringChanged()
   }
 
-  /** Groups of one name, at this node and at a member, turn out to be different ones; or this node has a group in another way now. */
+  /** Call when a member's group turns out to be a different group from this node's of that name, or when a group of this node gets other settings. */
   groupsDiffer (): void {
     this.view.forgetGroupRings()
     this.#ringChanged()
@@ -126,12 +126,12 @@ export class Roster {
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
     this.#init.onMember(kind, removed.member, hasEnded)
-    // who says goodbye has owned nothing for a while
+    // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
     rightAfter(() => { if (!this.view.has(id)) this.#init.onGone?.(id) })
   }
 
-  /** The groups look through all they hold, so once for all changes of a tick: a table may bring many. */
+  /** Reports all changes of a tick at once: each report makes the groups scan their memory, and one member table may bring many changes. */
   #ringChanged (): void {
     if (this.#isRingChanging) return
     this.#isRingChanging = true

@@ -6,16 +6,16 @@ import type { Clock, Timer } from '../clock.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Milliseconds until an address is dialled again: at first, and at the most. Each time after twice as long. */
+/** The first and the longest pause before an address is dialled again, in milliseconds. The pause doubles each time. */
 const FIRST_PAUSE = 500
 const MAX_PAUSE = 60_000
-/** More is no such address, but a list of them. */
+/** The most addresses that are tracked. More than this is a list of members, not a shared address. */
 const MAX_ADDRESSES = 64
-/** Failures in a row after which it is left to the sources of discovery. */
+/** After this many failures in a row, an address is left to the sources of discovery. */
 const MAX_FAILURES = 5
 
 interface SharedAddress {
-  /** Who has answered there. At most two of them: then it is known to be shared. */
+  /** The ids of the members that have answered there. At most two, which prove that the address is shared. */
   readonly answered: Set<string>
   pause: number
   failures: number
@@ -25,9 +25,9 @@ interface SharedAddress {
 export interface SharedAddressesInit {
   dial: (address: Multiaddr) => Promise<PeerId>
   isOpen: () => boolean
-  /** Whether a process takes part: one that has started again has another id, and is no further member. */
+  /** Whether a process is still a member. A restarted process has a new id, and must not count as a second member. */
   isMember: (id: string) => boolean
-  /** Told once for each address. */
+  /** Called once for each address that proves to be shared. */
   onShared: (address: Multiaddr, members: readonly string[]) => void
   clock: Clock
   random: () => number
@@ -41,7 +41,7 @@ export class SharedAddresses {
     this.#init = init
   }
 
-  /** A member, or this node, has answered at an address that is none of its own. */
+  /** A member, or this node, has answered at an address that it does not list as its own. */
   note (address: Multiaddr, id: string): void {
     const { isMember, onShared } = this.#init
     const text = address.toString()
@@ -71,7 +71,7 @@ export class SharedAddresses {
     entry.pause = Math.min(MAX_PAUSE, 2 * entry.pause)
     entry.timer = clock.setTimeout(() => {
       entry.timer = undefined
-      // where it leads to a member, or here, note() goes on from there
+      // if the dial reaches a member or this node, note() schedules the next one
       dial(address).catch(() => {
         if (this.#entries.get(address.toString()) !== entry) return
         if (isOpen() && ++entry.failures < MAX_FAILURES) this.#later(address, entry)

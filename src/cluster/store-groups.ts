@@ -1,4 +1,4 @@
-// The groups of a store: it has each that anybody asks it for, as those have it that load it. So it needs no code for any of them.
+// The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So it needs no code for any of them.
 
 import { AnyCodec } from '../codec/any-codec.js'
 import { DEFAULT_FORMAT } from '../constants.js'
@@ -7,17 +7,17 @@ import { makeTag } from './group-holders.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { GroupSettings } from '../group/settings.js'
 
-/** More than a service has. Whoever asks for others is told that there are none. */
+/** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000
 
-/** By name. Of a store it makes what it is asked for, and has not. */
+/** A node's groups by name. In a store, `get` creates a missing group. */
 export class Groups<G> extends Map<string, G> {
   isOfStore = false
 
-  /** @param make - makes a group, and puts it here */
+  /** @param make - creates a group, and adds it to this map */
   makeOnDemand (make: (name: string) => void): void {
     this.isOfStore = true
-    // here, so that all other members look into a plain Map
+    // overridden on the instance, so that members that are no stores use a plain Map's methods
     this.has = name => super.has(name) || this.size < MAX_GROUPS
     this.get = name => {
       if (!super.has(name) && this.size < MAX_GROUPS) make(name)
@@ -26,10 +26,10 @@ export class Groups<G> extends Map<string, G> {
   }
 }
 
-/** A store's settings of a group. @param terms - as a member has it that loads it; undefined = nobody has said yet @param before - what the store has until now */
+/** A store's settings of a group. @param terms - those of a member that loads it; undefined = none has announced any yet @param before - the store's settings until now */
 export function storeSettings (terms: GroupTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
   const { ttl = Infinity, staleWhileRevalidate = 0, staleIfError = 0, copies = 1, format } = terms ?? {}
-  // a function of theirs is not here
+  // 'by value' stands for a function of the loading members, which the store does not have
   const of = (time: number | 'by value'): number => time === 'by value' ? 0 : time
   const isExpected = (name: string): boolean => format === undefined || format === (name === DEFAULT_FORMAT ? DEFAULT_FORMAT : makeTag(name))
   const codec = before?.codec

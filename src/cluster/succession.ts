@@ -1,11 +1,11 @@
-// Who has the place on the ring of a member that stops. A deploy starts new processes before it ends the old ones. So one that comes to a cluster which has been there for a while owns
+// Passes the ring place of a stopping member to a new process, its heir. A deploy starts new processes before it ends the old ones. So a process that joins an established cluster owns
 // nothing at first, and waits for such a place:
 //
 //   newcomer ── ESTABLISHED: has the cluster been there for a while? ──► the first member that it meets
 //   member that is about to stop ── HEIR: are you to have my place? ──► newcomer, which is brought the values then; see replicator.ts
 //   member that is about to stop ── SUCCEED: take my place ──► newcomer, which tells all others so
 //
-// Then the newcomer owns what that member did, and no other key changes its owner. If nobody stops for a while, or one dies, the newcomer has a place of its own.
+// Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a member dies, the newcomer takes a place of its own.
 
 import { within } from '../clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../constants.js'
@@ -22,7 +22,7 @@ export type RingPlace = Pick<MemberRecord, 'name' | 'weight'>
 
 export interface SuccessionInit {
   self: Pick<MemberRecord, 'id' | 'app'> & RingPlace
-  /** This node may have another place than its own: nobody gave it a name. */
+  /** This node may take another member's place, since the user gave it no name. */
   isFlexible: boolean
   view: Pick<View, 'has' | 'holder' | 'members' | 'hasKeepers'>
   network: Pick<Network, 'peer'>
@@ -34,18 +34,18 @@ export interface SuccessionInit {
 
 /** Processes that start together do so within this time. */
 const TOGETHER = 10_000
-/** A deploy ends an old process within this time after a new one has started: in Kubernetes, the one has to pass its probes, and then the other waits until traffic goes elsewhere. */
+/** A deploy ends an old process within this time after a new one has started: in Kubernetes, the new one has to pass its probes, and then the old one waits until traffic goes elsewhere. */
 const PATIENCE = 60_000
-/** A member that has named its heir is off the ring by then. */
+/** A member that has named its heir is off the ring within this time. */
 const HANDED_ON = 5_000
 /**
- * For the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy processes stand still for half a second and more, and without that answer
+ * Time limit for the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy processes stand still for half a second and more, and without that answer
  * all members would move their values twice.
  */
 const DECIDING_TIMEOUT = MAX_STANDSTILL
-/** For each of several members without a place: some may be frozen, as serverless functions are. */
+/** Time limit for each of several members without a place: some may be frozen, as serverless functions are. */
 const ANSWER_TIMEOUT = 500
-/** Members without a place that are asked to take one: there may be many that only ask, and never have any. */
+/** The most members without a place that are asked to take one: many may only send gets, and never take a place. */
 const MOST_ASKED = 32
 
 export class Succession {
@@ -53,7 +53,7 @@ export class Succession {
   /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no place any more. */
   #state: 'alone' | 'waits' | 'placed' | 'leaves' = 'placed'
   #place: RingPlace
-  /** When this node began to leave. */
+  /** Whether this node had a place when it began to leave. */
   #hasPlace = false
   #startedAt = Infinity
   #started = Promise.withResolvers<void>()
@@ -90,12 +90,12 @@ export class Succession {
     this.#stopTimer()
   }
 
-  /** Whether others may hear of this node by news: 1. it is announced with a place; 2. it turns out that it has none; 3. values have gone to and fro. */
+  /** Whether this node may publish its record yet. If it did so too early: 1. it is announced with a place; 2. it turns out that it has none; 3. values have gone to and fro. */
   get mayBeAnnounced (): boolean {
     return this.#state !== 'alone'
   }
 
-  /** To be called before this node tells another one of itself. Resolves when it is known whether it has a place, unless that one is of another application; never rejects. */
+  /** To be called before this node sends a peer its record. Resolves when this node knows whether it has a place, unless the peer runs another application; never rejects. */
   async meet (id: string): Promise<void> {
     // a member that knows the address may come before this node takes part
     if (this.#init.isFlexible && this.#startedAt === Infinity) await this.#started.promise
@@ -127,22 +127,22 @@ export class Succession {
     return this.isEstablished ? 'old' : 'new'
   }
 
-  /** Whether who joins now may wait for a place. */
+  /** Whether a process that joins now may wait for a place. */
   get isEstablished (): boolean {
     const isOld = this.#hasFoundOne || this.#init.clock.now() - this.#startedAt >= TOGETHER
-    // who has said so does not wait itself
+    // a node that calls the cluster established does not wait for a place itself
     if (isOld && this.#state === 'alone') this.#state = 'placed'
     return isOld
   }
 
-  /** A member is about to stop. @returns whether this node is to have its place */
+  /** A member is about to stop. @returns whether this node becomes its heir */
   inherit (from: string, weight: number): boolean {
     if (!this.#isFor(from, weight)) return false
     this.#predecessor = from
     return true
   }
 
-  /** Whether a member brings this node what it will own. */
+  /** Whether this node is a member's heir, and so is sent its values. */
   inheritsFrom (id: string): boolean {
     return this.#predecessor === id
   }
@@ -167,7 +167,7 @@ export class Succession {
     return this.#first(HEIR, this.#place.weight, this.#waiting)
   }
 
-  /** Resolves when another member has this node's place, or nobody waits for any; never rejects. @param heir - see {@link findHeir} */
+  /** Resolves when another member has this node's place, or no member takes it in time; never rejects. @param heir - see {@link findHeir} */
   async handOn (heir: string | undefined): Promise<void> {
     const { clock, network } = this.#init
     if (heir === undefined) await within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#place, this.#waiting), () => {})
@@ -180,7 +180,7 @@ export class Succession {
     return view.members.flatMap(({ weight, peerId }) => weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []).slice(0, MOST_ASKED)
   }
 
-  /** The first of some members that says yes. */
+  /** Asks the members one after the other, and returns the first that says yes. */
   async #first<Q> (message: Message<Q, boolean>, question: Q, ids: readonly string[], timeout = ids.length === 1 ? LEAVE_TIMEOUT : ANSWER_TIMEOUT): Promise<string | undefined> {
     const { network, log } = this.#init
     for (const id of ids) {
@@ -196,7 +196,7 @@ export class Succession {
   /** To be called when a member has joined, left or died. The values of one that has died are lost, so this node need not wait for its place. */
   membersChanged (how: 'join' | 'leave' | 'fail'): void {
     const { view } = this.#init
-    // it may be a member again, with places of its own for its second copies
+    // the predecessor may join again, and then its second copies follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && !view.hasKeepers))) void this.#take(this.#init.self)
     // a process that had this place is there again
@@ -208,13 +208,13 @@ export class Succession {
     return this.#place.name === self.name || view.holder(this.#place.name) === self.id
   }
 
-  /** Whoever had a place may have gone before it was a member here: nobody waits for long where nobody has any. */
+  /** Waits for a place, but only briefly if the ring is empty: the members with places may have gone before this node saw them. */
   #wait (): void {
     this.#stopTimer()
     this.#timer = this.#init.clock.setTimeout(() => { this.#look(this.#init.view.hasKeepers ? PATIENCE - HANDED_ON : 0) }, HANDED_ON)
   }
 
-  /** After a while, this node has a place of its own if it has none by then. */
+  /** After `ms`, this node takes a place of its own if it has none by then. */
   #look (ms: number): void {
     this.#stopTimer()
     this.#timer = this.#init.clock.setTimeout(() => {

@@ -1,17 +1,17 @@
-// Which members are to have the value of a key. cluster/replicator.ts brings it there, and whoever looks for a second copy looks there.
+// Says which members should have the value of a key. cluster/replicator.ts sends the value to them, and members that need a second copy look for it there.
 
 import { hash32 } from './hash-ring.js'
 import type { HashRing, RingPeer } from './hash-ring.js'
 
 /**
  * The owner comes first. With two copies the next in line in another zone follows, else the next one on another machine, else the next one: a machine that dies
- * takes all its members with it. All members find the same, since each says where it runs.
+ * takes all its members with it. All members get the same result, since each announces where it runs.
  *
- * A member of an earlier version says nothing, and looks for second copies only in its own memory. So where the owner or its successor is such a member, the
+ * A member of an earlier version announces no machine, and looks for second copies only in its own memory. So where the owner or its successor is such a member, the
  * successor has the copy.
  *
- * @param ring - of the members that have the key's group
- * @param joined - so many members at the head of the line are left out, as if they had not joined yet
+ * @param ring - the ring of the members that have the key's group
+ * @param joined - the number of members at the head of the line to skip, as if they had not joined yet
  */
 export function placement (ring: Pick<HashRing, 'owners' | 'get' | 'nearest'>, key: string, copies: 1 | 2, joined = 0): readonly string[] {
   const hash = hash32(key)

@@ -1,4 +1,4 @@
-// Who may connect to a libp2p node of a cluster: holders of its secret, which is checked, stretched and never shown, and the peers of an allow list.
+// Decides who may connect to a cluster's libp2p node: holders of its secret, and the peers of an allow list. The secret is checked, stretched and never shown.
 
 import { InvalidParametersError, serviceCapabilities } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
@@ -29,17 +29,17 @@ export interface ClusterSecurityInit {
   allow?: ReadonlyArray<string | PeerId> | undefined
 }
 
-/** To be spread into the options of one libp2p node. */
+/** Spread this into the options of one libp2p node. */
 export interface ClusterSecurity {
-  /** Noise and nothing else: one for each secret, the first preferred. */
+  /** Only Noise: one encrypter for each secret, the first preferred. */
   connectionEncrypters: Array<(components: NoiseComponents) => ConnectionEncrypter>
-  /** Lets in whom `allow` lists. */
+  /** Admits the peers that `allow` lists. */
   connectionGater: ConnectionGater
 }
 
 const folderKeys = new WeakMap<ConnectionEncrypter, FolderKey>()
 
-/** The keys that open a node's folder: one for each secret that its connections have. The first seals it. */
+/** The keys that open a node's folder: one for each secret that its connections have. The first key encrypts what is written. */
 export function folderKeysOf (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): FolderKey[] {
   return [...upgrader.getConnectionEncrypters().values()].flatMap(encrypter => folderKeys.get(encrypter) ?? [])
 }
@@ -50,7 +50,7 @@ export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<
   return { connectionEncrypters, connectionGater }
 }
 
-/** As {@link clusterSecurity}, and whether a peer may be a member at all. @param introductions - of a node that makes them */
+/** Like {@link clusterSecurity}, plus `mayJoin`: whether a peer may be a member at all. @param introductions - given if the node tells its protocols and addresses in the handshake */
 export async function secureCluster (init: ClusterSecurityInit, introductions?: Introductions): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
   const known = optionsObject<ClusterSecurityInit>('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
@@ -77,9 +77,9 @@ export async function secureCluster (init: ClusterSecurityInit, introductions?: 
 }
 
 /**
- * The ids of an `allow` option; undefined when everybody is.
+ * The ids of an `allow` option; undefined = every peer is allowed.
  *
- * @throws InvalidParametersError for what is no list of peer ids
+ * @throws InvalidParametersError if the value is not a list of peer ids
  */
 export function allowOption (value: unknown): ReadonlySet<string> | undefined {
   if (value === undefined) return undefined
@@ -94,7 +94,7 @@ function idOf (peer: unknown): string {
   return id.toString()
 }
 
-/** Noise that only ends well between two holders of one secret. Multistream agrees on the secret, by its public id; the prologue proves that both have it. */
+/** A Noise handshake that succeeds only between two holders of one secret. Multistream agrees on the secret, by its public id; the prologue proves that both have it. */
 export class KeyedNoise implements ConnectionEncrypter {
   readonly [Symbol.toStringTag] = 'groupcache/noise'
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
@@ -127,16 +127,16 @@ const ID_BYTES = 8
 
 /** A stretched secret. It opens the cluster as well as the secret does, so it is never shown either. */
 export interface SecretKey {
-  /** Public: by it two nodes find which secret they have in common. Hexadecimal. */
+  /** A public id, by which two nodes find which secret they have in common. Hexadecimal. */
   id: string
   /** Both ends of a handshake need the same prologue. */
   prologue: Uint8Array
 }
 
 /**
- * The secrets of an option, as bytes of our own; none when it is undefined.
+ * Returns a copy of each secret's bytes; none if the option is undefined.
  *
- * @throws InvalidParametersError which tells the length of what came, and nothing else of it
+ * @throws InvalidParametersError whose message shows the value's type and length, never its content
  */
 export function secretsOption (value: unknown): Uint8Array[] {
   if (value === undefined) return []
@@ -156,7 +156,7 @@ function secretOption (what: string, value: unknown): Uint8Array {
   return bytes
 }
 
-/** What kind of value came: all that may be shown of a value that was meant to be a secret. */
+/** Describes the type of a value, which is all that may be shown of a value that was meant to be a secret. */
 function kindOf (value: unknown): string {
   if (typeof value === 'string') return value.isWellFormed() ? 'a string' : 'a string with lone surrogates'
   if (value === null) return 'null'
@@ -181,7 +181,7 @@ export async function stretch (secret: Uint8Array, cluster: string): Promise<Sec
   return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }
 }
 
-/** Guards the door: lets in the peers that `allow` lists, logs the others, and makes hosts wait whose connections come to nothing again and again. */
+/** Admits the peers that `allow` lists, logs the others, and makes a host wait if its connections keep failing or ending at once. */
 export class Gate {
   /** libp2p hands out loggers only when it is being built. */
   log: Logger | undefined
@@ -192,7 +192,7 @@ export class Gate {
   readonly #fleeting: Fleeting
   /** Inbound connections whose peers have proved who they are, and when they did. */
   readonly #admitted = new WeakMap<MultiaddrConnection, number>()
-  /** What is to be done at the end of each handshake under way. */
+  /** The clean-up to run at the end of each handshake under way. */
   readonly #handshakes = new Map<MultiaddrConnection, () => void>()
   /** Handshakes under way, by host. */
   readonly #pending = new Map<string, number>()
@@ -269,24 +269,24 @@ export class Gate {
 }
 
 /**
- * Limits the connections of each host that come to nothing: those that do not finish their handshake, and those that end
- * right after it, as those of a peer that is refused for what it did. Each costs a handshake before its peer is known.
+ * Limits each host's wasted connections: those that do not finish their handshake, and those that end
+ * right after it, as when the peer is refused for misbehaving. Each costs a handshake before its peer is known.
  */
 export class Fleeting {
   readonly #clock: Clock
-  /** By host: its connections that came to nothing. The host whose last was longest ago comes first. */
+  /** Counts each host's wasted connections. The host whose last one is the oldest comes first. */
   readonly #spent = new Map<string, LeakyCount>()
 
   constructor (clock: Clock) {
     this.#clock = clock
   }
 
-  /** Whether the host may try one more connection. Handshakes under way do not count, because most of them are of members. */
+  /** Whether the host may try one more connection. Handshakes under way do not count, because most come from members. */
   mayTry (host: string): boolean {
     return (this.#spent.get(host)?.left(this.#clock.now()) ?? 0) <= FLEETING_BURST - 1
   }
 
-  /** A connection of the host came to nothing. */
+  /** Counts a wasted connection of the host. */
   note (host: string): void {
     const spent = this.#spent.get(host) ?? new LeakyCount(FLEETING_PER_SECOND)
     spent.add(1, this.#clock.now(), FLEETING_BURST)
@@ -297,14 +297,14 @@ export class Fleeting {
 /** Decides when the log tells of a refusal: once in a while for each address, so that an attacker does not fill the disk. */
 export class RefusalLog {
   readonly #clock: Clock
-  /** By address, the oldest first: when the log last told of it, and how often it was refused since. */
+  /** When each address was last logged, the oldest first, and how often it was refused since. */
   readonly #lately = new Map<string, { at: number, unsaid: number }>()
 
   constructor (clock: Clock) {
     this.#clock = clock
   }
 
-  /** @returns how many refusals the log has not told of, this one included; 0 = it is not to tell of them now */
+  /** @returns the number of refusals not logged yet, this one included; 0 = log nothing now */
   refused (address: string): number {
     const now = this.#clock.now()
     const entry = this.#lately.get(address)
