@@ -4,7 +4,7 @@ import type { Timers } from './surroundings.js'
 import type { MemberRecord } from './member-record.js'
 
 /**
- * A node that learns of new members asks on, of one random member each time, until it learns nothing
+ * Mean pause in milliseconds. A node that learns of new members keeps asking one random member at a time, until it learns nothing
  * new: that spreads a mass join in a few rounds, even while everybody is connected to one seed only.
  */
 const ASK_ON_AFTER = 200
@@ -12,15 +12,15 @@ const ASK_ON_AFTER = 200
 const ANNOUNCE_AFTER = 1_000
 /**
  * Where many members start at once, each learns of new ones all the time, and each announcement costs each other member a signature to check. So a node rests
- * before it repeats its announcement: so many milliseconds for each member beyond a few.
+ * before it repeats its announcement: this many milliseconds for each member beyond a few.
  */
 const REST_PER_MEMBER = 400
 const FEW_MEMBERS = 8
-/** Tables are swapped by then anyway. */
+/** The longest rest, in milliseconds. Tables are swapped by then anyway. */
 const MAX_REST = 30_000
 /**
  * Newcomers may come to a busy seed with long gaps, and their announcements get lost while gossip links form. So among more than `many` members a node asks its sponsor again
- * so many `times`, `every` so many milliseconds after the last new member: a table costs two members time, an announcement all of them.
+ * after the last new member, `times` times and `every` ms apart: a table costs two members time, an announcement all of them.
  */
 const ASK_AGAIN = { many: 16, times: 3, every: 3_000 }
 
@@ -43,14 +43,14 @@ export class Acquaintance {
   #isAnnouncing = false
   /** How often the sponsor is still to be asked again; 0 = no timer runs for that. */
   #asksLeft = 0
-  /** The rest after an announcement; `isDue` = there is another one to make then. */
+  /** Set during the rest after an announcement; `isDue` = another announcement follows the rest. */
   #rest: { isDue: boolean } | undefined
 
   constructor (init: AcquaintanceInit) {
     this.#init = init
   }
 
-  /** A member was heard of that was not known here. */
+  /** Called when this node hears of a member that it did not know. */
   spread (): void {
     this.askOn()
     if (this.#init.size() > ASK_AGAIN.many) {
@@ -91,14 +91,14 @@ export class Acquaintance {
     })
   }
 
-  /** The timers were cleared. */
+  /** Resets the state after the timers were cleared. */
   stop (): void {
     this.#isAskingOn = this.#isAnnouncing = false
     this.#asksLeft = 0
     this.#rest = undefined
   }
 
-  /** Asks a member soon, once for all who want that meanwhile. */
+  /** Asks a random member soon. Further calls until then add nothing. */
   askOn (): void {
     const { timers, random, ask } = this.#init
     if (this.#isAskingOn) return
@@ -136,7 +136,7 @@ export class Refutations {
     if (!this.#isPausing) this.#speak()
   }
 
-  /** The timers were cleared. */
+  /** Resets the state after the timers were cleared. */
   stop (): void {
     this.#claimed = undefined
     this.#isPausing = false
@@ -156,7 +156,7 @@ export class Refutations {
   }
 }
 
-/** Milliseconds per member over which the survivors spread their notices, and at the most. */
+/** The survivors spread their notices over this many milliseconds per member, up to MAX_SPREAD. */
 const SPREAD_PER_MEMBER = 5
 const MAX_SPREAD = 500
 
@@ -189,12 +189,12 @@ export class DeathNotices {
     })
   }
 
-  /** Nothing is told any more: the timers have ended. */
+  /** Drops all waiting notices, after the timers were cleared. */
   clear (): void {
     this.#waiting.clear()
   }
 
-  /** Another member has told of the death, or the member lives. */
+  /** Drops a notice: another member has told of the death, or the member lives. */
   withdraw (id: string): void {
     this.#waiting.delete(id)
   }

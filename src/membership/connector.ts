@@ -1,4 +1,4 @@
-// Which member is connected to when, and what a dial that fails says about it.
+// Decides when this node connects to which member, and what a failed dial says about that member.
 
 import { Concurrency } from '../limits.js'
 import { isPresent } from './member-record.js'
@@ -15,19 +15,19 @@ const SPREAD_PER_MEMBER = 150
 const MAX_SPREAD = 5_000
 /** See {@link dialDelay}. */
 const DIAL_PATIENCE = 2_000
-/** Members that are being connected to at a time. */
+/** How many members this node connects to at a time, at leisure. */
 const MAX_CONNECTING = 2
 /**
- * After each of these connections the connector rests for so many times as long as the connection took. Where many nodes share a busy machine, those that
+ * After each of these connections the connector rests this many times as long as the connection took. When many nodes share a busy machine, those that
  * are not in the cluster yet come first.
  */
 const REST = 2
 /**
- * Lost connections that are made again at a time. Where many members share a machine, and lose all of theirs at once, no handshake would be done
- * before it is given up, again and again. More than one, because a dial finds out whether a member is dead, and should not wait behind a dial that nobody answers.
+ * How many lost connections are redialled at a time. Without a limit, when many members on one machine lose all connections at once, every handshake
+ * would time out, again and again. More than one, because a dial finds out whether a member is dead, and should not wait behind a dial that nobody answers.
  */
 const MAX_RECOVERING = 4
-/** Between dials to a member whose connection was lost. */
+/** Milliseconds between dials to a member whose connection was lost. */
 const REDIAL_PAUSE = 250
 /** The pause before a member that could not be reached, but that nobody has given up, is tried again. */
 const RETRY_UNREACHED = 5_000
@@ -47,16 +47,16 @@ export interface ConnectorInit {
   onUnreachable: (id: string) => void
 }
 
-/** How much a way of connecting leaves to the rest of the machine. */
+/** How fast to connect: at leisure, which spares the machine, or at once. */
 interface ConnectPace {
   readonly places: Concurrency
-  /** Members that are being connected to in this way, or wait for their turn: each once, however often it comes and goes. */
+  /** Members that are being connected to at this pace, or wait for their turn: each once, however often it comes and goes. */
   readonly members: Set<string>
   /** Milliseconds that a place stays taken after a connection. */
   readonly rest: (took: number) => number
   /** Milliseconds until the next attempt. */
   readonly pause: () => number
-  /** Once this node has found the member dead, it is left to others to find it again. */
+  /** Whether dialling stops once this node has found the member dead. Others then have to find it again. */
   readonly endsRefused: boolean
 }
 
@@ -89,7 +89,7 @@ export class Connector {
     this.#isRunning = false
   }
 
-  /** The one way to connect: until the member is connected, whichever side dials, or given up. */
+  /** Keeps dialling until the member is connected, whichever side dials, or is given up. */
   async #keepAt (id: string, { places, members, rest, pause, endsRefused }: ConnectPace, delay?: () => number): Promise<void> {
     const { transport, clock, timers, onDead, onUnreachable } = this.#init
     if (members.has(id)) return
@@ -110,7 +110,7 @@ export class Connector {
         return isDead ? 'dead' : hearsay
       })
       if (outcome === 'dead' && endsRefused) break
-      // a firewall that keeps the two apart does so for long
+      // others hear the member, so a firewall is in the way, and that lasts: take the long pause
       if (this.#isWanted(id)) await timers.pause(outcome === 'heard' ? this.#atLeisure.pause() : pause())
     }
     members.delete(id)
@@ -131,7 +131,7 @@ export interface RediallerInit {
   dead: () => string[]
 }
 
-/** Turns that a member rests at the most. Not for ever: a firewall may refuse on behalf of a partition's other half, which is found again by redialling. */
+/** The most turns for which a refusing member is not dialled. Not for ever: a firewall may refuse on behalf of a partition's other half, which only redialling finds again. */
 const MAX_REST = 8
 
 /** Redials members that are dead: after a partition that is what brings the halves together again. */
@@ -159,13 +159,13 @@ export class Redialler {
     const id = waiting[Math.floor(random() * waiting.length)]
     if (id === undefined) return
     this.#underWay.add(id)
-    // in an exchange a member that is not dead says so; a new connection makes for one by itself
+    // a table swap lets a live member say so; a new connection starts a swap by itself
     if (transport.isConnected(id)) await transport.exchange(id).catch(() => {})
     else this.#rest(id, await transport.connect(id))
     this.#underWay.delete(id)
   }
 
-  /** 1. a process dies, and another one starts at its address; 2. all members of that host go on dialling the dead one; 3. the new one, for which these are failed attempts, lets nobody of that host in. */
+  /** Backs off from a member whose host refuses. Otherwise: 1. a process dies, and another one starts at its address; 2. all members of that host go on dialling the dead one; 3. the new one counts these as failed attempts, and lets nobody of that host in. */
   #rest (id: string, outcome: Awaited<ReturnType<MembershipTransport['connect']>>): void {
     if (outcome !== 'refused') {
       this.#resting.delete(id)

@@ -10,7 +10,7 @@ import type { Timing, TimingPreset } from '../interface/groupcache.js'
  *
  *     time to the first probe + probeTimeout + suspicion + probeTimeout,      suspicionMin ≤ suspicion ≤ suspicionMax
  *
- * of which the first is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default, gives a frozen process
+ * The first term is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default, gives a frozen process
  * up after 3.5 to 5 s as a rule, and never a process that stalls for 3 s; `local` takes 2.5 s at the least. Less would be
  * wrong, not only hasty: a process that was frozen for MAX_STANDSTILL asks what it missed when it wakes, and a shorter
  * freeze must therefore not have cost it its keys.
@@ -31,11 +31,11 @@ export interface DetectorInit {
   onAnswer: (id: string) => void
   /** Nobody hears a member. */
   onSilence: (id: string) => void
-  /** Once a period. */
+  /** Called once per probe period. */
   onPeriod: () => void
 }
 
-/** Part of the probe's time after which others are asked: most answers have come by then, and theirs need as long again. */
+/** Fraction of the probe's timeout after which others are asked to probe too: most answers have come by then, and indirect ones need as long again. */
 const DIRECT_SHARE = 0.4
 /** Milliseconds after which a crowded process holds a member's silence against it all the same: it may be crowded with dials to the dead. */
 const MAX_EXCUSED = 60_000
@@ -46,7 +46,7 @@ export class Detector {
   readonly awake: AwakeTime
   readonly #init: DetectorInit
   readonly #probing = new Set<string>()
-  /** By id, members that have not answered since this process is crowded. */
+  /** By member id, when its silence was first excused because this process is crowded. */
   readonly #excusedSince = new Map<string, number>()
   #periods = 0
 
@@ -73,7 +73,7 @@ export class Detector {
       this.#excusedSince.delete(id)
       onAnswer(id)
     } else if (this.awake.wasLate(due) || this.#excuse(id)) {
-      // its answer may be waiting to be read, after a stall or behind handshakes
+      // the member's answer may be waiting to be read, after a stall or behind handshakes
       this.health.worse()
     } else {
       onSilence(id)
@@ -101,7 +101,7 @@ export class Detector {
       onPeriod()
       // a node that is not well itself probes less often
       if (++this.#periods % this.health.multiplier === 0) {
-        // members that are not connected are the connector's affair
+        // the connector looks after members that are not connected
         const id = this.order.next(other => transport.isConnected(other))
         if (id !== undefined) void this.probe(id)
       }
@@ -123,7 +123,7 @@ export class Detector {
     const asked = helpers.map(via => transport.pingBy(via, id, left))
     if (await anyOf([direct, ...asked.map(answer => answer.then(heard => heard === 'answers'))])) return true
     const answers = await Promise.all(asked)
-    // a node that is well hears at least one of the members that it asks; others may be gone with the one that they are asked about
+    // a node that is well hears at least one of the members that it asks; the rest may have died with the probed member
     if (answers.some(answer => answer !== 'unheard')) this.health.better()
     else if (answers.length > 0) this.health.worse()
     return false
@@ -144,14 +144,14 @@ async function anyOf (answers: ReadonlyArray<Promise<boolean>>): Promise<boolean
 }
 
 /**
- * Time as far as this process was awake. A process that stalls hears nothing meanwhile; what it finds
- * unanswered when it wakes says something of itself, and nothing of the others.
+ * A clock that runs only while this process is awake. A process that stalls hears nothing meanwhile; what it finds
+ * unanswered when it wakes says something about itself, and nothing about the others.
  */
 export class AwakeTime {
   readonly #clock: Clock
   readonly #tolerance: number
   #slept = 0
-  /** {@link Clock.now} when the last sleep began, as far as is known, when it ended, and when the one before it did. */
+  /** {@link Clock.now} when the last sleep began, as far as is known, when it ended, and when the sleep before it ended. */
   #from = -Infinity
   #to = -Infinity
   #before = -Infinity
@@ -162,12 +162,12 @@ export class AwakeTime {
     this.#tolerance = tolerance
   }
 
-  /** Milliseconds, from any beginning. */
+  /** Milliseconds awake, counted from an arbitrary start. */
   now (): number {
     return this.#clock.now() - this.#slept
   }
 
-  /** A timer runs that was due at `due`. @returns whether this process was asleep */
+  /** To be called from a timer that was due at `due`. @returns whether this process was asleep */
   wasLate (due: number): boolean {
     const now = this.#clock.now()
     if (now - due <= this.#tolerance) return false
@@ -195,7 +195,7 @@ const MAX_SCORE = 8
 export class LocalHealth {
   #score = 0
 
-  /** By what the probe interval and its time-out are multiplied: 1 = all is well. */
+  /** The factor for the probe interval and the probe timeout: 1 = all is well. */
   get multiplier (): number {
     return this.#score + 1
   }
@@ -221,7 +221,7 @@ export class ProbeOrder {
   #order: string[] = []
   #next = 0
   readonly #known = new Set<string>()
-  /** Members that went since the last shuffle: they may still stand in the order. */
+  /** Members that were deleted since the last shuffle: they may still stand in the order. */
   readonly #gone = new Set<string>()
 
   /** @param random - from 0 to 1, as Math.random */

@@ -1,4 +1,4 @@
-// What members tell each other about a member, which of two things told is the newer one, and the table of the newest about each.
+// The record that describes a member, the rule for which of two records is newer, and the table of each member's newest record.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES, MAX_MEMBERS, TOMBSTONE_TTL } from '../constants.js'
 import type { MemberState } from '../interface/group.js'
@@ -7,10 +7,10 @@ export interface MemberRecord {
   /** The peer id. */
   readonly id: string
   readonly name: string
-  /** 0 = it owns nothing: it is about to leave. */
+  /** 0 = the member owns nothing: it is about to leave. */
   readonly weight: number
   readonly state: MemberState
-  /** Raised by the member itself alone, to contradict what is said of it. */
+  /** Only the member itself raises this, to contradict what is said of it. */
   readonly incarnation: number
   /**
    * When its process took the name, in milliseconds of the wall clock since 1970: of two live processes the older one has the name. It is compared
@@ -19,17 +19,17 @@ export interface MemberRecord {
   readonly since: number
   /** Multiaddrs, peer id included. */
   readonly addresses: readonly string[]
-  /** Which application it is of; absent where the user named the cluster. Only the member's own word counts, as for all that follows: others may have left it out. */
+  /** The member's application; absent if the user named the cluster. For this and the following fields only the member's own word counts: others may have left them out. */
   readonly app?: string
-  /** Which groups it has, as the cluster layer writes them; absent = it does not say, and is taken to have each. */
+  /** The member's groups, as the cluster layer writes them; absent = it does not say, and is taken to have every group. */
   readonly groups?: string
-  /** The part of the network that it runs in, as the user named it. */
+  /** The part of the network that the member runs in, as the user named it. */
   readonly zone?: string
-  /** The same for all processes of one machine; absent = it is of an earlier version. */
+  /** The same for all processes of one machine; absent = the member runs an earlier version. */
   readonly machine?: string
 }
 
-/** What a member may say of itself, and need not: how many bytes each takes at the most. */
+/** The optional fields of a record, each with its limit in bytes. */
 const OWN_WORD = { app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES } as const
 type OwnWord = Pick<MemberRecord, keyof typeof OWN_WORD>
 const OWN_WORDS = Object.keys(OWN_WORD) as Array<keyof OwnWord>
@@ -73,14 +73,14 @@ function isText (value: unknown, maxBytes: number): value is string {
   return typeof value === 'string' && Buffer.byteLength(value) <= maxBytes
 }
 
-/** `record` with what `source` says of itself; the same object where neither says anything else. */
+/** Returns `record` with the optional fields of `source`; the same object if they are equal already. */
 export function describedBy (source: OwnWord | undefined, record: MemberRecord): MemberRecord {
   if (OWN_WORDS.every(field => source?.[field] === record[field])) return record
   const { app: _app, groups: _groups, zone: _zone, machine: _machine, ...rest } = record
   return { ...rest, ...ownWordIn({ ...source }) }
 }
 
-/** Weights outside would leave a member with next to nothing, or crowd out the others. */
+/** Weights outside this range would leave a member with next to nothing, or crowd out the others. */
 export const MIN_WEIGHT = 0.1
 export const MAX_WEIGHT = 10
 
@@ -101,9 +101,9 @@ interface TableRow {
   record: MemberRecord
   /** See {@link MemberTable.saidOf}. */
   said: number
-  /** Whether the member has spoken to this node itself, over a connection of the two. */
+  /** Whether the member has sent this node its table, or answered its probe, directly or through another member. */
   isMet: boolean
-  /** {@link Clock.now} of the last news; only for forgetting the dead. Not the record's own `since`. */
+  /** {@link Clock.now} of the last news; used only for forgetting the dead. Not the record's own `since`. */
   changedAt: number
 }
 
@@ -126,7 +126,7 @@ export class MemberTable {
     return [...this.#rows.values()].map(row => row.record)
   }
 
-  /** The member has spoken to this node itself. */
+  /** Notes that the member has sent this node its table, or answered its probe. */
   meet (id: string): void {
     const row = this.#rows.get(id)
     if (row !== undefined) row.isMet = true
@@ -166,7 +166,7 @@ export class MemberTable {
     return { before: row?.record }
   }
 
-  /** Replaces a record by one that says more, and is no newer. */
+  /** Replaces a record by one that is no newer, but has the member's own optional fields. */
   complete (record: MemberRecord): void {
     const row = this.#rows.get(record.id)
     if (row !== undefined) row.record = record

@@ -16,10 +16,10 @@ import type { Clock } from '../clock.js'
 import type { Timing } from '../interface/groupcache.js'
 import type { MembershipTransport } from './surroundings.js'
 
-/** Milliseconds in which the groups that a node begins are gathered, at first and at the most. */
+/** Milliseconds for which a node gathers its new groups before it announces them: at first, and at the most. */
 const GROUPS_PAUSE = 50
 const MAX_GROUPS_PAUSE = 30_000
-/** Members that are told of new groups over a stream of their own, and not by news alone. */
+/** How many members are told of new groups over a stream of their own, and not by news alone. */
 const MAX_TOLD_DIRECTLY = 8
 
 export class Membership {
@@ -94,15 +94,15 @@ export class Membership {
     this.#detector.start()
   }
 
-  /** This node is reached elsewhere now; a new incarnation carries that to the others. */
+  /** This node has new addresses; a new incarnation carries that to the others. */
   readdress (addresses: readonly string[]): void {
     if (!this.#isRunning || sameList(addresses, this.#self.addresses)) return
     this.#speak({ ...this.#self, addresses, incarnation: this.#self.incarnation + 1 })
   }
 
   /**
-   * This node has other groups now. The others are told once for many that begin together, and each next time after twice as long, and after half
-   * as long for each half a minute without news: they do not listen to a member that goes on changing.
+   * Sets this node's groups. One announcement covers groups that begin together. The pause before it doubles each time, and halves
+   * for each half minute without news: the others ignore a member that keeps changing.
    *
    * @param groups - see {@link MemberRecord.groups}
    */
@@ -125,7 +125,7 @@ export class Membership {
     })
   }
 
-  /** This node has another place on the ring, or with weight 0 none. Resolves when the others know. */
+  /** Moves this node to another place on the ring, or with weight 0 off it. Resolves when the connected members have been told. */
   take ({ name, weight }: Pick<MemberRecord, 'name' | 'weight'>): Promise<void> {
     if (!this.#isRunning || this.#self.state === 'left') return Promise.resolve()
     const told = this.#tellAll({ ...this.#self, name, weight, incarnation: this.#self.incarnation + 1 })
@@ -146,7 +146,7 @@ export class Membership {
     return this.#tellAll({ ...this.#self, state: 'left' })
   }
 
-  /** By gossip, and each connected member directly, who then has it for certain. */
+  /** Announces this node's new record by gossip, and directly to each connected member, which then has it for certain. */
   async #tellAll (self: MemberRecord): Promise<void> {
     this.#self = self
     this.#table.merge(self, this.#init.clock.now())
@@ -194,7 +194,7 @@ export class Membership {
       if (this.#verdicts.takeOwnWord(news)) this.#acquaintance.spread()
     } else if (news.state === 'alive' || news.state === 'left') this.#verdicts.refuse(author, news, 'only a member itself can say that')
     else if (news.id !== this.#self.id) this.#verdicts.hearAccusation(author, news)
-    // the author has missed what this node has said since
+    // the accusation names an old incarnation: its author has missed this node's later news
     else if (news.incarnation < this.#self.incarnation) this.#refutations.refute(news.incarnation)
     else this.#refute(author, news)
   }
@@ -206,7 +206,7 @@ export class Membership {
     for (const record of records) {
       if (record.id === this.#self.id) this.#refute(from, record)
       else if (record.id !== from) isNew = this.#verdicts.takeSecondHand(from, record) || isNew
-      // the first member may come to know more; any other new peer has just told all that it knows, and strangers that it names are looked up
+      // the sponsor may come to know more; any other new peer has just told all that it knows, and strangers that it names are looked up
       else if (this.#verdicts.takeOwnWord(record) && from === this.#verdicts.sponsor) isNew = true
     }
     this.#table.meet(from)
@@ -310,7 +310,7 @@ export class Membership {
     })
   }
 
-  /** Whoever has swapped tables with this node knows it; only those that heard of each other a moment ago have not. */
+  /** Whether some member may lack this node's current record. A member that has swapped tables with this node knows it; one that only just heard of it has not swapped yet. */
   #mayBeUnknown (): boolean {
     const wasNews = this.#isNews
     this.#isNews = false
@@ -322,7 +322,7 @@ export class Membership {
   }
 }
 
-/** What the rules are given: all that is not a rule. */
+/** Everything that the rules get from outside. */
 export interface MembershipParts {
   self: MemberRecord
   clock: Clock
@@ -331,10 +331,10 @@ export interface MembershipParts {
   transport: MembershipTransport
   timing: Timing
   onChange: (change: MemberChange) => void
-  /** Told, now and then, what others say that this node does not believe. @default nobody is told */
+  /** Logs, now and then, claims of others that this node does not believe. @default nobody is told */
   log?: Log
-  /** Told of a member that lies. @default nobody is told */
+  /** Called when a member lies. @default nobody is told */
   onLie?: (id: string, what: string) => void
-  /** Told that another member had given this node up, which it is about to contradict. @default nobody is told */
+  /** Called when another member has given this node up, before this node contradicts that. @default nobody is told */
   onGivenUp?: () => void
 }

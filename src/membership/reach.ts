@@ -1,5 +1,5 @@
 // Who reaches whom. A firewall, or two networks, may keep two members apart that are both well, and a refused connection looks the same as a dead process:
-// only the other members can tell one from the other, and lead round what is between the two.
+// only the other members can tell one from the other, and relay around the obstacle.
 
 import { within } from '../clock.js'
 import { putLast } from '../limits.js'
@@ -7,9 +7,9 @@ import { MAX_MEMBERS } from '../constants.js'
 import type { Clock } from '../clock.js'
 import type { Hearsay, MembershipTransport } from './surroundings.js'
 
-/** Members that are asked first whether they hear another one. The rest are asked only if none of these does. */
+/** How many members are asked first whether they hear another one. The rest are asked only if none of these does. */
 const FIRST_ASKED = 3
-/** Members that refuse as well, and about which the others are asked. Where more do, it is their machine that has lost them. */
+/** If up to this many of the asked members refuse too, this node asks the others about them. If more refuse, they are taken to have died together on their machine. */
 const MAX_REFUSED = 3
 /** Milliseconds that a member has to say whether it hears another one. */
 const PATIENCE = 600
@@ -17,16 +17,16 @@ const PATIENCE = 600
 export interface ReachInit {
   clock: Clock
   random: () => number
-  /** The members, but for this one. */
+  /** The ids of all other members. */
   others: () => readonly string[]
   transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'isCrowded' | 'pingBy'>
-  /** This node cannot reach a member that `via` reaches. Told once for each member, until the two are connected again. @default nobody is told */
+  /** This node cannot reach a member that `via` reaches. Called once for each member, until the two are connected again. @default nobody is told */
   onApart?: ((id: string, via: string) => void) | undefined
 }
 
 export class Reach {
   readonly #init: ReachInit
-  /** By member without a connection to this node: who is connected to both. At most MAX_MEMBERS. */
+  /** For each member that has no connection to this node, a member that is connected to both. At most MAX_MEMBERS. */
   readonly #ways = new Map<string, string>()
   /** Members that this node has tried to reach, and cannot. */
   readonly #apart = new Set<string>()
@@ -35,17 +35,17 @@ export class Reach {
     this.#init = init
   }
 
-  /** The member that leads to one that this node has no connection to; undefined = nobody had to so far. */
+  /** The member that relays to one that this node has no connection to; undefined = no relay was needed so far. */
   way (id: string): string | undefined {
     return this.#ways.get(id)
   }
 
-  /** A member has reached this node through another one, which leads back as well. */
+  /** Remembers `via` as the relay to a member, unless that member is connected. A relay works in both directions. */
   lead (id: string, via: string): void {
     if (!this.#init.transport.isConnected(id)) putLast(this.#ways, id, via, MAX_MEMBERS)
   }
 
-  /** There is a connection to a member, or this node has nothing to do with it any more. */
+  /** Forgets the relay to a member: there is a direct connection now, or this node no longer deals with it. */
   forget (id: string): void {
     this.#ways.delete(id)
     this.#apart.delete(id)
@@ -56,7 +56,7 @@ export class Reach {
     this.#apart.clear()
   }
 
-  /** A connection to a member could not be made, refused or not. @returns whether the others hear it */
+  /** Asks the others about a member that this node could not connect to, refused or not. @returns whether they hear it */
   async unreached (id: string): Promise<Hearsay> {
     const hearers = this.hearers(id)
     const first = await hearers.next()
@@ -66,7 +66,7 @@ export class Reach {
     return 'heard'
   }
 
-  /** A connection to a member could not be made, and `via` reaches it. */
+  /** Notes that this node could not connect to a member, but `via` reaches it. */
   noteApart (id: string, via: string): void {
     const { transport, onApart } = this.#init
     if (transport.isConnected(id)) return
@@ -77,7 +77,7 @@ export class Reach {
     onApart?.(id, via)
   }
 
-  /** The members that hear another one, as they answer. Returns what those said that do not. */
+  /** Yields the members that hear `id`, as their answers arrive. Returns what the remaining members said. */
   async * hearers (id: string): AsyncGenerator<string, Hearsay> {
     const { others, random, transport } = this.#init
     const known = this.#ways.get(id)
@@ -88,7 +88,7 @@ export class Reach {
     const answered: string[] = []
     const refused: string[] = []
     for (const some of [members.slice(0, isFirst), members.slice(isFirst)]) {
-      // where all members lack time, each would ask all others about all others
+      // when all members lack time, each would ask all others about all others
       if (some.length > FIRST_ASKED && transport.isCrowded?.() === true) return 'unknown'
       for await (const { via, said } of asTheyCome(some.map(async via => ({ via, said: await this.#ask(via, id) })))) {
         if (said === 'heard') yield via
@@ -101,7 +101,7 @@ export class Reach {
   }
 
   /**
-   * Whether one of the members that refuse this node may be well, and hear whom the others do not. 1. Firewalls refuse between A and C, A and D, and B and D; 2. A asks
+   * Whether one of the members that refuse this node may be well, and hear the member that the others do not. 1. Firewalls refuse between A and C, A and D, and B and D; 2. A asks
    * about D: B is refused, too, and C, which hears D, refuses A; 3. B hears C.
    */
   async mayBeThere (refused: readonly string[], answered: readonly string[]): Promise<boolean> {
@@ -111,7 +111,7 @@ export class Reach {
     return said.some(heard => heard !== 'gone')
   }
 
-  /** 'refused' = the member's own host refuses, so it is not waited for: two processes may die together. */
+  /** Asks `via` whether it hears `id`. 'refused' = the host of `via` refuses, so this node does not wait for it: two processes may die together. */
   async #ask (via: string, id: string): Promise<Hearsay | 'refused'> {
     const { transport, clock } = this.#init
     const isThere = async (): Promise<'refused' | 'unknown' | undefined> => {
@@ -126,12 +126,12 @@ export class Reach {
     if (heard === 'gone') return 'silent'
     // 1. a firewall refuses between this node and the member; 2. what `via` sends it is lost; 3. it is well, and hears of no removal
     if (heard === 'silent') return 'unknown'
-    // it may just have died as well
+    // `via` may just have died as well
     return await isThere() ?? 'unknown'
   }
 }
 
-/** The outcomes of works that never reject, each as soon as it is there. */
+/** Yields the results of promises that never reject, each as soon as it arrives. */
 async function * asTheyCome<T> (works: ReadonlyArray<Promise<T>>): AsyncGenerator<T> {
   const waiting = new Map(works.map((work, i) => [i, work.then(outcome => ({ i, outcome }))]))
   while (waiting.size > 0) {

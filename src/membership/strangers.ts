@@ -10,18 +10,18 @@ import type { MemberRecord } from './member-record.js'
 import type { MembershipTransport, Timers } from './surroundings.js'
 
 /**
- * Milliseconds for each stranger that waits, over which look-ups are spread: a single stranger is looked up at once. Members that start together tell
+ * Look-ups are spread over this many milliseconds per waiting stranger: a single stranger is looked up at once. Members that start together tell
  * of themselves by news meanwhile, and need no look-up.
  */
 const SPREAD_PER_STRANGER = 50
 const MAX_SPREAD = 3_000
 /** See {@link dialDelay}. */
 const DIAL_PATIENCE = 300
-/** Strangers that are looked up at a time. */
+/** How many strangers are looked up at a time. */
 const MAX_LOOKING = 8
-/** Milliseconds in which a stranger that has connected speaks for itself. After that it is asked to. */
+/** Milliseconds that a connected stranger has to speak for itself. After that this node asks for its table. */
 const WORD_PATIENCE = 500
-/** Up to so many informants, looking for those that may be forgotten is not worth its time. */
+/** Below this number of informants, idle ones are not worth pruning. */
 const FEW_INFORMANTS = 64
 
 export interface StrangersInit {
@@ -30,7 +30,7 @@ export interface StrangersInit {
   clock: Clock
   timers: Timers
   random: () => number
-  /** Told of a member that has named far more peers that do not exist than an honest member would. */
+  /** Called when a member has named far more peers that do not exist than an honest member would. */
   onLie: (informant: string, what: string) => void
 }
 
@@ -90,7 +90,7 @@ export class Strangers {
     this.#next()
   }
 
-  /** The timers were cleared. */
+  /** Resets the state after the timers were cleared. */
   clear (): void {
     this.#waiting.clear()
     this.#informants.clear()
@@ -128,7 +128,7 @@ export class Strangers {
       await timers.pause(WORD_PATIENCE)
       if (isWaiting()) await transport.exchange(id).catch(() => {})
     }
-    // a firewall may refuse for a member that is well: whoever named it hears it then
+    // a firewall may refuse for a member that is well: the informant then still hears it
     const [informant = ''] = informants
     const isRefused = outcome === 'refused' && isWaiting() && await transport.pingBy(informant, id, WORD_PATIENCE) !== 'answers'
     if (!isWaiting()) return
@@ -174,11 +174,11 @@ export class Strangers {
   }
 }
 
-/** Strangers that may wait to be looked up on one member's word. The member's next table names the others again. */
+/** How many strangers may wait to be looked up on one member's word. The member's next table names the others again. */
 export const MAX_WAITING = 256
 /** How many of these are looked up at a time: a silent address takes seconds, and the strangers that other members name must not wait for it. */
 const MAX_LOOKING_FOR_ONE = 2
-/** After a member has named so many strangers in vain, nobody that it names is looked up before half of these are forgotten. */
+/** After a member has named this many strangers in vain, nobody that it names is looked up before half of these are forgotten. */
 export const MAX_IN_VAIN = 32
 const FORGOTTEN_PER_SECOND = 1
 
@@ -192,7 +192,7 @@ export class Informant {
   /** How many of these are being looked up. */
   looking = 0
   readonly #inVain = new LeakyCount(FORGOTTEN_PER_SECOND)
-  /** How many of those in vain were refused by their host, since the count of those in vain was last 0. */
+  /** How many of the strangers named in vain were refused by their host, since `#inVain` was last 0. */
   #refused = 0
   #isIgnored = false
 

@@ -3,7 +3,7 @@
 import type { MemberRecord } from './member-record.js'
 import type { Clock, Timer } from '../clock.js'
 
-/** What the others say of a member: one of them hears it, its host refuses all of them, or some of them cannot say. */
+/** What the others say of a member: 'heard' = one of them hears it; 'silent' = its host refuses all of them; 'unknown' = some of them cannot say. */
 export type Hearsay = 'heard' | 'silent' | 'unknown'
 
 /** The network, as the rules see it. Members are named by peer id. */
@@ -17,11 +17,11 @@ export interface MembershipTransport {
   isConnected (id: string): boolean
   /** This process has more connections to make than it has time for. Absent = never. */
   isCrowded? (): boolean
-  /** A connection could not be made: whether other members hear that one. See {@link Reach.unreached}. */
+  /** Asks whether other members hear a member that this node could not connect to. See {@link Reach.unreached}. */
   unreached (id: string): Promise<Hearsay>
   /** Whether a member answers within `timeout` milliseconds. Never rejects. */
   ping (id: string, timeout: number): Promise<boolean>
-  /** Has the member `via` ping another one within `timeout` milliseconds. 'gone' = the host of that one refuses; 'unheard' = `via` itself did not answer. Never rejects. */
+  /** Has the member `via` ping another one within `timeout` milliseconds. 'gone' = the pinged member's host refuses; 'unheard' = `via` itself did not answer. Never rejects. */
   pingBy (via: string, id: string, timeout: number): Promise<'answers' | 'silent' | 'gone' | 'unheard'>
 }
 
@@ -62,7 +62,7 @@ export class Timers {
     this.#running.add(timer)
   }
 
-  /** Again and again, ± 10 %, so that members that started together do not act together. */
+  /** Runs `task` every `ms` ± 10 %, so that members that started together do not act together. */
   every (ms: number, task: () => void): void {
     this.after(ms * (0.9 + 0.2 * this.#random()), () => {
       task()

@@ -1,5 +1,5 @@
-// What this node holds of each other member, and what changes its mind: the words of the member itself, the words of others, any of which may be mistaken
-// or lie, and that nobody hears it.
+// What this node believes about each other member, and what changes its mind: the member's own word, the word of others, any of which may be mistaken
+// or lie, and the member's silence.
 
 import { describedBy, isPresent, supersedes } from './member-record.js'
 import { LeakyCount } from '../limits.js'
@@ -13,7 +13,7 @@ import type { Timing } from '../interface/groupcache.js'
 export interface MemberChange {
   kind: 'join' | 'leave' | 'fail' | 'update'
   member: MemberRecord
-  /** With 'fail': its host refuses connections, and no other member hears it. Otherwise it may only be silent. */
+  /** Set only with 'fail': the member's host refuses connections, and no other member hears it. Otherwise it may only be silent. */
   hasEnded?: true
 }
 
@@ -27,23 +27,23 @@ export interface VerdictsInit {
   timing: Timing
   publish: (news: MemberRecord) => void
   onChange: (change: MemberChange) => void
-  /** Told what was not believed, once per member and ten seconds. */
+  /** Logs claims that this node did not believe, once per member in ten seconds. */
   log: Log
 }
 
 /**
  * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. It takes the sponsor's tables on trust for
- * so many milliseconds. Otherwise a newcomer would own far too many keys until it had met all the others; and nodes that start together have to meet only their seed.
+ * this many milliseconds. Otherwise a newcomer would own far too many keys until it had met all the others; and nodes that start together have to meet only their seed.
  */
 export const SPONSORED_FOR = 30_000
-/** Members that are probed one last time in one period. */
+/** The most members that get their last probe in one period. */
 const MAX_TRIALS = 16
 
 export class Verdicts {
   readonly #init: VerdictsInit
   readonly #suspicions: Suspicions
   readonly #accusers: Accusers
-  /** By peer id: reports that a member is dead which seems well here. This node probes each such member. */
+  /** By peer id: reports of the death of a member that seems well here. This node probes each such member. */
   readonly #reported = new Map<string, MemberRecord>()
   /** Suspected members whose time is up, and that are probed one last time. */
   readonly #onTrial = new Set<string>()
@@ -68,7 +68,7 @@ export class Verdicts {
     this.#sponsor = undefined
   }
 
-  /** Whose tables are taken on trust; undefined = nobody's. */
+  /** The member whose tables this node takes on trust; undefined = none. */
   get sponsor (): string | undefined {
     return this.#sponsor !== undefined && this.#init.clock.now() < this.#sponsor.until ? this.#sponsor.id : undefined
   }
@@ -110,7 +110,7 @@ export class Verdicts {
     return is && merged.before === undefined
   }
 
-  /** 1. A peer tells of a member, and leaves out what the member says of itself; 2. the member says that, at the same incarnation. */
+  /** Fills in a member's optional fields. 1. A peer tells of the member, and leaves them out; 2. the member sends them itself, at the same incarnation. */
   #complete (known: MemberRecord, record: MemberRecord): void {
     const { table, clock, onChange } = this.#init
     const complete = describedBy(record, known)
@@ -119,7 +119,7 @@ export class Verdicts {
     onChange({ kind: 'update', member: complete })
   }
 
-  /** A record of another member, from the table of `from`. @returns whether that member was not known */
+  /** Takes in a record of another member, from the table of `from`. @returns whether that member was not known */
   takeSecondHand (from: string, told: MemberRecord): boolean {
     const { table, detector, strangers } = this.#init
     const known = table.get(told.id)
@@ -142,7 +142,7 @@ export class Verdicts {
     return isNew
   }
 
-  /** The news accuse another member. An accusation of a member that is not known here is ignored. */
+  /** Takes in news that accuses another member. An accusation of a member that is not known here is ignored. */
   hearAccusation (accuser: string, told: MemberRecord): void {
     const { table, detector, notices, strangers } = this.#init
     const known = table.get(told.id)
@@ -157,7 +157,7 @@ export class Verdicts {
       return
     }
     if (isPresent(news) && !this.#isTrusted(accuser, known)) {
-      // the accuser takes it to be back
+      // the accuser believes that the member is back
       if (supersedes(news, known)) strangers.introduce(accuser, news)
       return
     }
@@ -227,7 +227,7 @@ export class Verdicts {
     }
   }
 
-  /** Whether a peer's word about another is enough: that of the sponsor is, and any about a present member. Otherwise a member has to speak for itself. */
+  /** Whether a peer's word about another is enough: the sponsor's always is, and anybody's about a present member. Otherwise a member has to speak for itself. */
   #isTrusted (by: string, known: MemberRecord | undefined): boolean {
     return by === this.sponsor || (known !== undefined && isPresent(known))
   }
@@ -250,10 +250,10 @@ export class Verdicts {
   }
 }
 
-/** Changes of one member that are taken in at once, and then in each second. */
+/** How many changes of one member are accepted in a burst, and how many per second after that. */
 export const MAX_CHANGES = 10
 export const CHANGES_PER_SECOND = 1 / 30
-/** Up to so many members, looking for those that have come to rest is not worth its time. */
+/** Below this number of members, those that have stopped changing are not worth pruning. */
 const MIN_LIMIT = 64
 
 /**
@@ -263,13 +263,13 @@ const MIN_LIMIT = 64
  */
 export class Restless {
   readonly #changes = new Map<string, LeakyCount>()
-  /** Size from which on members that have come to rest are looked for, and forgotten. */
+  /** The size of `#changes` at which it is pruned next. */
   #limit = MIN_LIMIT
 
   /**
-   * Whether a change of a member is to be taken in, and counts it if so. That a member goes is always taken in, and so is that it gives up its keys before.
+   * Whether to accept a change of a member; counts it if so. A member may always leave or die, and may always give up its keys before that.
    *
-   * @param known - what is known of it so far
+   * @param known - the member's record so far
    * @param now - {@link Clock.now}
    */
   admitChange (known: MemberRecord, record: MemberRecord, now: number): boolean {
@@ -284,7 +284,7 @@ export class Restless {
     return changes.add(1, now)
   }
 
-  /** Members whose changes are counted. */
+  /** How many members have their changes counted. */
   get size (): number {
     return this.#changes.size
   }
@@ -300,7 +300,7 @@ export class Restless {
   }
 }
 
-/** As libp2p's loggers are called. */
+/** Called like a libp2p logger. */
 export type Log = (format: string, ...args: unknown[]) => void
 
 /**
@@ -315,7 +315,7 @@ const MAX_FIRST_INCARNATION = 2 ** 40
 export const ACCUSATION_WINDOW = 10_000
 const MIN_ACCUSATIONS = 32
 
-/** Accusations by one member that are heard in a window. @param size - number of members */
+/** How many accusations by one member are heard in a window. @param size - number of members */
 export function maxAccusations (size: number): number {
   return MIN_ACCUSATIONS + 2 * size
 }
@@ -337,8 +337,8 @@ export function isRefutable (record: MemberRecord, incarnation: number): boolean
 }
 
 /**
- * What a peer's table says of a member, as this node takes it. That a member is dead which is present here counts as a suspicion: the peer may just have
- * lost sight of it, and if it is alive it will say so. A member's groups are taken from its own word alone.
+ * Interprets a record from a peer's table. If it calls a member dead that is present here, that counts as a suspicion: the peer may just have
+ * lost sight of the member, and a live member will say so. A member's groups are taken from its own word alone.
  */
 export function fromTable (told: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const record = describedBy(known, told)
@@ -398,11 +398,11 @@ export class Accusers {
   }
 }
 
-/** Further accusers that bring the time down to the minimum. */
+/** This many further accusers cut the time to contradict to its minimum. */
 const CONFIRMATIONS = 3
 
 interface Suspicion {
-  /** In awake time: a node that was asleep has heard no word of defence. */
+  /** When the suspicion began, or the member last answered. Awake time: a node that was asleep has heard no word of defence. */
   since: number
   accusers: Set<string>
 }

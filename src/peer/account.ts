@@ -1,4 +1,4 @@
-// How peers behave: what each has under way here, over all its streams and connections, what it may still ask for, and what it did wrong.
+// Keeps account of each peer: what it has under way here over all its streams and connections, what it may still ask for, and which rules it broke.
 
 import { LRUCache } from 'lru-cache'
 import { MAX_LONG_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS, MAX_FORGIVEN_OFFENCES, MAX_OFFENDERS, MAX_REFUSAL, MIN_REFUSAL, OFFENCES_KEPT_FOR, OFFENCE_WINDOW } from '../constants.js'
@@ -11,17 +11,17 @@ import type { RateName } from '../wire/messages.js'
 
 export class Account {
   readonly requests = new Lane(true)
-  /** Apart: see {@link Message.lane}. */
+  /** Removals are counted separately: see {@link Message.lane}. */
   readonly removals = new Lane(false)
   readonly share = new Share()
-  /** Apart: a member that hands over what it has asks meanwhile, and is asked. */
+  /** Offers have their own share of time: a member that hands over its values still sends and answers requests meanwhile. */
   readonly offerShare = new Share()
-  /** Streams on which tables are swapped, and offers made. */
+  /** How many streams the peer has open for table swaps, and for offers. */
   tables = 0
   offers = 0
-  /** For each stream of its, the bytes of large values that wait there. */
+  /** One function per stream of the peer: returns the bytes of large values that wait to be sent on it. */
   readonly #queues = new Set<() => number>()
-  /** By group, bytes of the large value that last found no room, unless there has been room since. */
+  /** By group, the size in bytes of the last large value that found no room. Deleted once there is room for it. */
   readonly leftOut = new Map<string, number>()
   readonly #allowance = new Allowance()
   readonly #clock: Clock
@@ -30,18 +30,18 @@ export class Account {
     this.#clock = clock
   }
 
-  /** @throws ProtocolViolationError when it has had more than any honest peer asks for */
+  /** @throws ProtocolViolationError when the peer has asked for more than any honest peer asks for */
   spend (rate: RateName, cost?: number): void {
     this.#allowance.spend(rate, this.#clock.now(), cost)
   }
 
-  /** @returns to be called when the stream has ended */
+  /** @returns a function to call when the stream has ended */
   addQueue (longBytes: () => number): () => void {
     this.#queues.add(longBytes)
     return () => { this.#queues.delete(longBytes) }
   }
 
-  /** On all its streams together; on each by itself the writer does the same. One is always taken. @throws OverloadedError */
+  /** Checks that one more large value fits, over all the peer's streams; the writer checks each single stream. It always fits if none waits. @throws OverloadedError */
   checkLong (group: string, bytes: number): void {
     this.leftOut.set(group, bytes)
     const reason = this.whyNotToLoad(group)
@@ -64,39 +64,39 @@ export class Account {
     return undefined
   }
 
-  /** Whether it has nothing under way, and all of its allowance: as if nothing was known of it. */
+  /** Whether the peer has nothing under way and its full allowance, so that this account equals a new one. */
   get isIdle (): boolean {
     return this.requests.open + this.removals.open + this.tables + this.offers + this.#queues.size === 0 && this.#allowance.isWhole(this.#clock.now())
   }
 }
 
-/** What one peer may still ask for of what costs this node, or others, more than the peer itself. See RATES: no honest peer comes near. */
+/** Rate limits for one peer's requests that cost this node, or others, more than they cost the peer. See RATES: no honest peer comes near. */
 export class Allowance {
   readonly #spent = new Map<RateName, LeakyCount>()
 
   /**
    * @param now - {@link Clock.now}
-   * @throws ProtocolViolationError when it has had more than that
+   * @throws ProtocolViolationError when the peer exceeds the rate
    */
   spend (rate: RateName, now: number, cost = 1): void {
     const { burst, perSecond, what } = RATES[rate]
     let spent = this.#spent.get(rate)
     if (spent === undefined) this.#spent.set(rate, spent = new LeakyCount(perSecond))
-    // it goes on where it was, and not with a debt
+    // the count stops at `burst`, so the excess does not become a debt
     if (!spent.add(cost, now, burst)) throw new ProtocolViolationError(`more than ${burst} ${what} at once, or ${perSecond} in a second`)
   }
 
-  /** Whether nothing of it is spent any more. */
+  /** Whether the full allowance is available again. */
   isWhole (now: number): boolean {
     return [...this.#spent.values()].every(spent => spent.left(now) === 0)
   }
 }
 
-/** The requests of one peer that this node works on. It refuses more than so many, in number and in bytes. */
+/** The requests of one peer that this node works on. Their number and their bytes are limited. */
 export class Lane {
   /** Whether a refused request counts as the peer's fault. False for removals: the peer may only pass on what other members ask of it. */
   readonly isOwn: boolean
-  /** Those that are worked on now. While there are none, there is room. */
+  /** How many requests are being worked on. At 0 there is always room. */
   open = 0
   #bytes = 0
 
@@ -105,7 +105,7 @@ export class Lane {
   }
 
   /**
-   * A request is refused, and not left unread: behind it come the pings that tell a slow load from a dead peer. The reason is a text and no error, so that
+   * This node refuses a request rather than leave it unread: behind it come the pings that tell a slow load from a dead peer. The reason is a text and no error, so that
    * a peer that floods this node costs it little.
    *
    * @returns why there is no room for one more; undefined = there is
@@ -128,27 +128,27 @@ export class Lane {
 }
 
 // Remembers which peers broke the rules. One offence may be a mistake, and costs the peer its stream. A peer that goes on is refused, for longer each
-// time. This is the rule alone: what refusing a peer means is handed in.
+// time. This class only decides; callbacks carry out the refusal.
 
 export interface OffencesInit {
   clock: Clock
-  /** As libp2p's loggers are called. Told of an offender once in OFFENCE_WINDOW, and each time that it is refused. */
+  /** Called like a libp2p logger. Logs an offender once per OFFENCE_WINDOW, and each time that it is refused. */
   log: (format: string, ...args: unknown[]) => void
-  /** From now on a peer is refused. */
+  /** Called when this node begins to refuse a peer. */
   onRefused: (id: string) => void
-  /** Its time is over. */
+  /** Called when the refusal ends. */
   onReadmitted: (id: string) => void
 }
 
 /** What is remembered of one peer. */
 interface Offender {
-  /** When its offences were that are not forgotten, at most MAX_FORGIVEN_OFFENCES of them. */
+  /** Times of the peer's recent offences, at most MAX_FORGIVEN_OFFENCES of them. */
   offences: number[]
   /** How often it was refused. */
   terms: number
   /** When it last offended, or was let in again. */
   since: number
-  /** When it was last in the log. */
+  /** When the peer was last logged. */
   loggedAt: number
   /** Set while it is refused. */
   timer: Timer | undefined
@@ -158,9 +158,9 @@ const CUT_OFF = 'cutting off %s: %s'
 
 export class Offences {
   readonly #init: OffencesInit
-  /** The one with the least `since` first. At most MAX_OFFENDERS. */
+  /** Ordered by `since`, oldest first. At most MAX_OFFENDERS. */
   readonly #offenders = new Map<string, Offender>()
-  /** When something was last said of peers that may not be at fault. */
+  /** By peer id, when {@link remark} last logged the peer. */
   readonly #remarkedAt = new LRUCache<string, number>({ max: MAX_OFFENDERS })
 
   constructor (init: OffencesInit) {
@@ -171,18 +171,18 @@ export class Offences {
     return this.#offenders.get(id)?.timer !== undefined
   }
 
-  /** @param what - it did, for the log */
+  /** Counts an offence. @param what - what the peer did, for the log */
   note (id: string, what: string): void {
     const now = this.#init.clock.now()
     const offender = this.#of(id, now)
-    // what it sent before it was refused may still be on its way
+    // what the peer sent before it was refused may still be on its way
     if (offender.timer !== undefined) return
     offender.offences = [...offender.offences.filter(at => now - at < OFFENCE_WINDOW), now]
     if (offender.offences.length > MAX_FORGIVEN_OFFENCES) this.#refuse(id, offender, what)
     else this.#sayNowAndThen(offender, id, what, now)
   }
 
-  /** It is cut off for what may not be its fault: nothing is held against it, and what was before is forgotten no later. */
+  /** Logs that a peer is cut off for what may not be its fault. This is no offence, and does not prolong the memory of earlier ones. */
   remark (id: string, what: string): void {
     const now = this.#init.clock.now()
     if (this.isRefused(id) || now - (this.#remarkedAt.get(id) ?? -Infinity) < OFFENCE_WINDOW) return
@@ -236,7 +236,7 @@ export class Offences {
     return offender
   }
 
-  /** So many offenders are one attacker under many names. A peer that is still refused is let in earlier. */
+  /** More than MAX_OFFENDERS offenders means one attacker under many names. If the oldest is still refused, it is let in early. */
   #forgetOldest (): void {
     const [oldest] = this.#offenders
     if (oldest === undefined) return

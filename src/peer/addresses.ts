@@ -12,7 +12,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])
 
-/** @throws InvalidParametersError for what is no multiaddr that can be dialled */
+/** @throws InvalidParametersError unless `peer` is a valid, non-empty multiaddr */
 export function parseAddress (peer: string | Multiaddr, what = 'peer'): Multiaddr {
   try {
     const address = isMultiaddr(peer) ? peer : multiaddr(peer)
@@ -23,7 +23,7 @@ export function parseAddress (peer: string | Multiaddr, what = 'peer'): Multiadd
   }
 }
 
-/** Where a node listens that was told nothing: on all interfaces, by IPv6 where the host has no IPv4 but on loopback. */
+/** The default listen address: all interfaces, by IPv6 if the host has IPv4 on loopback only. */
 export function listenByDefault (interfaces: typeof networkInterfaces = networkInterfaces): string {
   const onNetwork = Object.values(interfacesOf(interfaces)).flatMap(addresses => addresses ?? []).filter(({ internal }) => !internal)
   const hasIPv6Alone = onNetwork.some(({ family, address }) => family === 'IPv6' && !address.startsWith('fe80:')) && !onNetwork.some(({ family }) => family === 'IPv4')
@@ -34,7 +34,7 @@ function interfacesOf (interfaces: typeof networkInterfaces): ReturnType<typeof 
   try {
     return interfaces()
   } catch {
-    // that takes a file descriptor
+    // listing the interfaces takes a file descriptor, and there may be none left
     return {}
   }
 }
@@ -44,7 +44,7 @@ export function peerIdIn (address: Multiaddr): string | undefined {
   return address.getComponents().findLast(component => component.code === CODE_P2P)?.value
 }
 
-/** Of an address, without the port. */
+/** The host of an address, without the port. */
 export function hostIn (address: Multiaddr): string {
   return address.getComponents()[0]?.value ?? address.toString()
 }
@@ -56,12 +56,12 @@ export function hostAndPort (address: Multiaddr): string {
   return `${host.value.includes(':') ? `[${host.value}]` : host.value}:${transport.value}`
 }
 
-/** Whether an address has a name in it, behind which there may be another peer each time. */
+/** Whether an address contains a DNS name, which may lead to a different peer each time. */
 export function isName (address: Multiaddr): boolean {
   return address.getComponents().some(({ code }) => NAMES.has(code))
 }
 
-/** The addresses among `texts` that are some, each with the peer id of its member: a peer may have sent nonsense. */
+/** The valid addresses among `texts`, each with the member's peer id. The rest are dropped: a peer may have sent nonsense. */
 export function memberAddresses (texts: readonly string[], id: string): Multiaddr[] {
   return texts.flatMap(text => {
     try {
@@ -75,11 +75,11 @@ export function memberAddresses (texts: readonly string[], id: string): Multiadd
   })
 }
 
-/** The peer ids that were read last, by their text. Each table and each round of mDNS names all members again, and to read an id and write it takes a tenth of a millisecond. */
+/** Recently parsed peer ids, by their text. Each table and each round of mDNS names all members again, and parsing and printing an id takes a tenth of a millisecond. */
 const parsed = new Map<string, PeerId>()
 const MAX_PARSED = 256
 
-/** @returns undefined for what is no peer id */
+/** @returns undefined if the text is not a peer id */
 export function parsePeerId (text: string): PeerId | undefined {
   const known = parsed.get(text)
   if (known !== undefined) return known
@@ -92,16 +92,16 @@ export function parsePeerId (text: string): PeerId | undefined {
   }
 }
 
-/** The text of an Ed25519 key's id, as far as characters say; the decoder takes some for digits that are none. */
+/** Matches the text of an Ed25519 peer id. The characters are checked here because the decoder accepts some that are not base58 digits. */
 const ED25519_TEXT = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
-/** How the bytes behind it begin: a multihash that holds what it is of, 36 bytes; and in these, a key of this type, 32 bytes. */
+/** The first bytes of such an id: an identity multihash of 36 bytes, which holds an Ed25519 key of 32 bytes. */
 const ED25519 = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]
 const ED25519_BYTES = 38
 
-/** Whether this is the text of a peer id, as libp2p itself writes it: there are several, and one peer is not to be taken for two. */
+/** Whether this is a peer id in the form that libp2p itself writes. An id has several forms, and one peer must not be taken for two. */
 export function isPeerIdText (text: string): boolean {
   if (parsed.has(text)) return true
-  // nearly all are such; there is one text for these bytes, and to make a key of them and write it again takes three times as long
+  // fast path for nearly all ids: these bytes have only one text, and parsing the key and printing it again takes three times as long
   if (ED25519_TEXT.test(text)) {
     const bytes = fromString(text, 'base58btc')
     if (bytes.length === ED25519_BYTES && ED25519.every((byte, i) => bytes[i] === byte)) return true
@@ -109,12 +109,12 @@ export function isPeerIdText (text: string): boolean {
   return parsePeerId(text)?.toString() === text
 }
 
-/** A peer id of libp2p's, and no text or address. */
+/** Whether a value is a libp2p PeerId object, and not a string or an address. */
 export function isPeerId (value: unknown): value is PeerId {
   return typeof value === 'object' && value !== null && 'toMultihash' in value
 }
 
-/** Of a member, whose id was checked when it came in. @throws InvalidParametersError for what is no peer id */
+/** Parses the id of a member, which was checked when it came in. @throws InvalidParametersError for an invalid peer id */
 export function peerIdOf (id: string): PeerId {
   const peerId = parsePeerId(id)
   if (peerId === undefined) throw new InvalidParametersError(`peer: expected a peer id, got ${id}`)

@@ -1,16 +1,16 @@
-// The contact with the peer at the other end of a stream, as far as it can be proven: what removals rely on.
+// Tracks the proven contact with the peer at the other end of a stream. Removals rely on it.
 //
 // The peer does not let a removal count as done before this node has confirmed it, or has not been
 // heard for LEASE. An answer proves that the peer heard us after the request was sent, so until LEASE
 // after that the peer tells us, and waits. The rules:
 //
 // 1. A request with no other one open begins contact anew when the lease has lapsed: with a new lease,
-//    since what has lapsed is never revived. It is provisional, nothing being kept under it before an
-//    answer comes, and that proves it.
-// 2. When the lease has lapsed while requests are open, touch was lost, and they are worthless:
+//    since a lapsed lease is never revived. The new lease is provisional: nothing is kept under it until an
+//    answer comes and proves it.
+// 2. When the lease has lapsed while requests are open, contact was lost, and their answers are worthless:
 //      1. we ask for a key; 2. the peer sends the value, which is held up; 3. the key is removed, and the
 //      peer, which has not heard us for LEASE, does not wait for us; 4. the value arrives.
-//    So all that is open is asked anew on a new stream. (An answer that comes after LEASE of silence, but
+//    So all open requests are sent again on a new stream. (An answer that comes after LEASE of silence, but
 //    within the timeout, is such a case.)
 // 3. While copies are held under the lease, or requests are open, a ping renews it in time.
 // 4. The end of the stream is the end of the lease.
@@ -25,7 +25,7 @@ export class Contact {
   readonly #pingAfter: number
   #lease: Lease
   #provenAt: number | undefined
-  /** Of the present lease. */
+  /** Whether an answer has proven the current lease. */
   #isProven = false
 
   /** @param timeout - milliseconds that the peer may be silent with a request open */
@@ -35,31 +35,31 @@ export class Contact {
     this.#lease = new Lease(peer, -Infinity)
   }
 
-  /** The one under which what is answered now may be kept. */
+  /** The lease under which answers that arrive now may be kept. */
   get lease (): Lease {
     return this.#lease
   }
 
-  /** The same, once an answer has shown that there is contact. */
+  /** The current lease, once an answer has proven contact. */
   get provenLease (): Lease | undefined {
     return this.#isProven ? this.#lease : undefined
   }
 
-  /** When the newest request was sent that has been answered. */
+  /** When the newest answered request was sent. */
   get provenAt (): number | undefined {
     return this.#provenAt
   }
 
   /** A request is about to be sent with no other one open: rule 1. */
   begin (now: number): void {
-    // nothing is held under one that nobody needs; near its end it would lapse before a slow answer comes
+    // an ageing lease that no copy needs is replaced: it could lapse before a slow answer comes
     const isOfUse = now < this.#lease.until && (now < this.#lease.neededUntil || this.#age(now) < this.#pingAfter)
     if (isOfUse) return
     this.#lease = new Lease(this.#peer, now + LEASE)
     this.#isProven = false
   }
 
-  /** With requests open: rule 2. */
+  /** Whether the lease has lapsed. With requests open, rule 2 applies. */
   isLost (now: number): boolean {
     return now >= this.#lease.until
   }
@@ -76,7 +76,7 @@ export class Contact {
     return now < this.#lease.until && now < this.#lease.neededUntil
   }
 
-  /** Rule 3. Twice as early as it must: the ping has to be answered before the lease ends. */
+  /** Rule 3. A ping is due at half time: it has to be answered before the lease ends. */
   isPingDue (now: number): boolean {
     return this.#age(now) >= this.#pingAfter
   }
@@ -86,7 +86,7 @@ export class Contact {
     this.#lease.end()
   }
 
-  /** Since contact was proven, or begun. */
+  /** Milliseconds since contact was last proven, or begun. */
   #age (now: number): number {
     return now - (this.#lease.until - LEASE)
   }
@@ -99,23 +99,23 @@ export interface WatchInit {
   /** Milliseconds that the peer may stay silent with a request open. */
   timeout: number
   contact: Contact
-  /** Requests that are open. */
+  /** How many requests are open. */
   open: () => number
   /** Whether a ping is among them. */
   isPinged: () => boolean
   ping: () => void
   onSilence: (err: TimeoutError) => void
-  /** Now and then, while it watches. */
+  /** Called at each check. */
   onLook: () => void
 }
 
 export class SilenceWatch {
   readonly #init: WatchInit
-  /** Between two looks. */
+  /** Milliseconds between two checks. */
   readonly #interval: number
   #quietSince = 0
   #timer: Timer | undefined
-  /** When it is due. */
+  /** When the timer is due. */
   #dueAt = 0
 
   constructor (init: WatchInit) {
@@ -123,17 +123,17 @@ export class SilenceWatch {
     this.#interval = Math.min(init.timeout, LEASE) / 4
   }
 
-  /** When the peer was last heard, or asked something after having nothing to answer. */
+  /** When the peer was last heard, or was sent a request while no other was open. */
   get quietSince (): number {
     return this.#quietSince
   }
 
-  /** The peer was heard, or there was nothing that it could have answered before. */
+  /** Restarts the silence: the peer was heard, or had nothing to answer until now. */
   heard (now: number): void {
     this.#quietSince = now
   }
 
-  /** To be called after each request. It ends by itself when none is open and no copy needs it. */
+  /** To be called after each request. The timer stops by itself when no request is open and no copy needs the lease. */
   go (): void {
     this.#timer ??= this.#next()
   }
@@ -142,7 +142,7 @@ export class SilenceWatch {
     if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
   }
 
-  /** A copy is stored in the tick of its answer, before which the timer was running, so the next look knows of it. */
+  /** The next check sees every new copy: a copy is stored in the tick of its answer, and the timer was already running then. */
   readonly #look = (): void => {
     const { clock, contact, timeout, open, isPinged, ping, onSilence, onLook } = this.#init
     this.#timer = undefined
@@ -150,7 +150,7 @@ export class SilenceWatch {
     const now = clock.now()
     const count = open()
     if (count === 0 && !contact.isNeeded(now)) return
-    // it was this process that stood still: the peer's answers are in the buffers, behind this timer
+    // this process stood still: the peer's answers may be in the buffers, to be read after this timer
     if (now - this.#dueAt > this.#interval) this.#quietSince = now
     const quiet = now - this.#quietSince
     if (count > 0 && quiet >= timeout) {
@@ -159,7 +159,7 @@ export class SilenceWatch {
     }
     this.#timer = this.#next()
     // with the lease lapsed and a ping open, its answer, or the timeout, decides between a slow peer and one
-    // that is gone. With none open it was this process that stood still: sending one sees that touch is lost.
+    // that is gone. With no ping open, this process stood still: sending a ping detects that contact is lost.
     const isOfUse = !contact.isLost(now) || !isPinged()
     if (isOfUse && contact.isPingDue(now)) ping()
   }
@@ -171,20 +171,20 @@ export class SilenceWatch {
   }
 }
 
-/** Milliseconds between two looks whether a peer with requests open is heard. After the first one it is pinged, and it counts as silent where the next one finds no answer. */
+/** Milliseconds between two checks of a peer with open requests. The first check that finds it quiet pings it; it counts as silent if the next one finds no answer. */
 const SILENCE_LOOK = 500
-/** Milliseconds of silence that a get waits for at the most, and one look more. As a rule the membership has decided by then; it takes longer where several members vanish at once, for those that could confirm it. */
+/** The longest silence that a get waits out, in milliseconds, plus one check. The membership has usually decided by then; it takes longer when several members vanish at once, because fewer can confirm. */
 const LONG_SILENCE = 4_000
 
 export interface SilenceInit extends Pick<WatchInit, 'clock' | 'open' | 'ping'> {
   watch: Pick<SilenceWatch, 'quietSince'>
-  /** Told when the peer is silent, and again when it has been for long. */
+  /** Called when the peer falls silent, and again after LONG_SILENCE. */
   onSilence: () => void
 }
 
 /**
- * Tells within 1.5 s that a peer does not answer: long before it counts as gone, since it may only be busy. Who has waited for another silent peer does not
- * wait for this one as well; and it may be the connection that is of no use any more, see passage.ts.
+ * Detects within 1.5 s that a peer does not answer: long before it counts as gone, since it may only be busy. A get that has waited for another silent peer does not
+ * wait for this one as well. The connection may also be at fault; see passage.ts.
  */
 export class Silence {
   readonly #init: SilenceInit
@@ -203,12 +203,12 @@ export class Silence {
     return this.#silentSince > this.#init.watch.quietSince
   }
 
-  /** Nobody waits any longer for a value of the peer's. */
+  /** The peer has been silent for LONG_SILENCE: gets with `waits: 'long'` go elsewhere too. */
   get isLong (): boolean {
     return this.isOn && this.#isLong
   }
 
-  /** To be called after each request. It ends by itself when none is open. */
+  /** To be called after each request. The timer stops by itself when no request is open. */
   go (): void {
     this.#timer ??= this.#next()
   }
@@ -222,7 +222,7 @@ export class Silence {
     this.#timer = undefined
     if (open() === 0) return
     const now = clock.now()
-    // where this process stood still, the answer may be waiting to be read
+    // if this process stood still, the answer may be waiting to be read
     const wasAsleep = now - this.#dueAt >= SILENCE_LOOK
     this.#timer = this.#next()
     const quiet = now - watch.quietSince

@@ -1,7 +1,7 @@
-// When a dial may begin. A handshake costs each end some milliseconds, and is given up after CONNECT_TIMEOUT. Where many members start at once and lack processor time,
+// Decides when a dial may begin. A handshake costs each end some milliseconds, and is given up after CONNECT_TIMEOUT. When many members start at once and lack processor time,
 // all handshakes would share it, none would end in time, and all would begin anew, for ever. So a process whose event loop is late makes few at a time.
 //
-// Node.js accepts one connection in each round of its event loop. Where members fill the rounds of their seed by connecting to each other, newcomers wait at its door until
+// Node.js accepts one connection in each round of its event loop. When members slow down the rounds of their seed by connecting to each other, newcomers wait to be accepted until
 // they give up. So after a slow handshake a process that lacks time dials no member for a while.
 
 import { pause, systemClock } from '../clock.js'
@@ -9,19 +9,19 @@ import { Concurrency } from '../limits.js'
 import type { Clock } from '../clock.js'
 
 const MAX_DIALS = 4
-/** A process that has time gives the place of a dial to the next one after a pause of so many milliseconds: peers that do not answer must not hold up others. */
+/** Milliseconds after which a process that has time gives a dial's place to the next dial: peers that do not answer must not hold up others. */
 const PAUSE = 5
-/** A process that lacks time does so after so many pauses, which is more rounds of the event loop than a handshake takes. */
+/** A process that lacks time gives the place away after this many pauses, which is more rounds of the event loop than a handshake takes. */
 const MAX_PAUSES = 20
-/** A process lacks time `for` so many milliseconds `after` a pause has taken so many: busy rounds take turns with rounds in which it waits for busy peers. */
+/** Once a pause takes more than `after` ms, the process counts as lacking time for the next `for` ms: busy rounds alternate with rounds in which it waits for busy peers. */
 const LATE = { after: 40, for: 1_000 }
-/** A handshake is slow `from` so many milliseconds on. Where so many dials are `waiting`, the process rests for as long as it took, and for `most` at the most. */
+/** A handshake of `from` ms or more is slow. If at least `waiting` dials are queued, the process then rests as long as the handshake took, up to `most` ms. */
 const SLOW = { from: 400, waiting: 16, most: 2_000 }
 
 export class DialTurns {
   readonly #clock: Clock
   readonly #places = new Concurrency(MAX_DIALS)
-  /** Dials that are not urgent wait here first: one that rests is to take no place. */
+  /** Dials that are not urgent wait here first: a dial that waits out a rest must not hold a place. */
   readonly #queue = new Concurrency(MAX_DIALS)
   #lateUntil = -Infinity
   #restUntil = -Infinity
@@ -30,7 +30,7 @@ export class DialTurns {
     this.#clock = clock
   }
 
-  /** Dials wait because this process lacks time: that an answer takes long says nothing of the peer. */
+  /** Dials wait because this process lacks time: a slow answer then says nothing about the peer. */
   get isCrowded (): boolean {
     // nothing measures the rounds during a rest
     const isShortOfTime = this.#isLate || this.#clock.now() < this.#restUntil + LATE.for
@@ -41,7 +41,7 @@ export class DialTurns {
     return this.#clock.now() < this.#lateUntil
   }
 
-  /** Runs `dial` in its turn. @param isUrgent - it comes before those that are not, and waits for no rest */
+  /** Runs `dial` in its turn. @param isUrgent - the dial goes before all that are not urgent, and ignores a rest */
   run<T> (dial: () => Promise<T>, isUrgent = false): Promise<T> {
     const clock = this.#clock
     return new Promise<T>(resolve => {
@@ -59,7 +59,7 @@ export class DialTurns {
     })
   }
 
-  /** @param took - milliseconds, of a dial that has succeeded: a peer that is silent is not busy */
+  /** @param took - milliseconds that a successful dial took. Failed dials do not count: a silent peer is not a busy one */
   #restAfter (took: number): void {
     if (took < SLOW.from || !this.#isLate || this.#queue.waiting < SLOW.waiting) return
     this.#restUntil = Math.max(this.#restUntil, this.#clock.now() + Math.min(took, SLOW.most))
@@ -76,5 +76,5 @@ export class DialTurns {
   }
 }
 
-/** For all members of this process: they share its event loop. */
+/** All members in this process use this one instance, since they share an event loop. */
 export const dialTurns = new DialTurns(systemClock)

@@ -24,11 +24,11 @@ export interface DiallerInit {
   events: Pick<TypedEventTarget<Libp2pEvents>, 'addEventListener' | 'removeEventListener'>
   /** Where a member was last known to listen, peer id included. libp2p forgets addresses after an hour, we do not. */
   addressesOf: (peer: PeerId) => readonly Multiaddr[]
-  /** Addresses, and peers that are no members and were never met, are dialled first: meanwhile two members own their keys. @default each is a member */
+  /** Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own the same keys. @default every peer is a member */
   isMember?: (id: string) => boolean
-  /** Whether this node has nothing to do with a peer, for what it did. */
+  /** Whether this node refuses a peer because it broke the rules. */
   isRefused?: (id: string) => boolean
-  /** @default those of the process */
+  /** @default the instance that the whole process shares */
   turns?: DialTurns
   log: Logger
 }
@@ -36,13 +36,13 @@ export interface DiallerInit {
 /** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
 export type DialOutcome = 'connected' | 'refused' | 'failed'
 
-/** What an attempt to reach a peer failed on: the network; the other end, which took the connection and closed it; or this node, which refused the peer for what it sent. */
+/** Why an attempt to reach a peer failed: the network; the other end, which took the connection and closed it; or this node, which refused the peer for what it sent. */
 export type Obstacle = 'network' | 'hang-up' | 'own refusal'
 
 export interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
   timeout?: number
-  /** Called when there is a connection, which may be long after. If it throws, no stream is opened. */
+  /** Called when there is a connection, which may be long after the call. If it throws, no stream is opened. */
   onConnected?: () => void
 }
 
@@ -51,11 +51,11 @@ export class Dialler {
   readonly #order = new DialOrder()
   readonly #turns: DialTurns
 
-  /** By peer id, where its last connection led to, whichever side made it. At most MAX_MEMBERS. */
+  /** By peer id, the remote host of its last connection, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
-  /** By peer id, why the last attempt that failed did so. At most MAX_MEMBERS. */
+  /** By peer id, the cause of the last failed attempt. At most MAX_MEMBERS. */
   readonly #obstacles = new Map<string, Obstacle>()
-  /** By peer id, the connection that is being made: once for all who want it. */
+  /** By peer id, the connection that is being made. All callers share it. */
   readonly #underWay = new Map<string, Promise<Connection>>()
 
   constructor (init: DiallerInit) {
@@ -70,9 +70,9 @@ export class Dialler {
   }
 
   /**
-   * An open connection to a peer or an address: the one there is, or a new one, whichever side makes it.
+   * Returns an open connection to a peer or an address: an existing one, or a new one, whichever side makes it.
    *
-   * @throws HandshakeRefusedError when somebody is there, who is not to be connected to
+   * @throws HandshakeRefusedError when a process answers, but the handshake is refused
    */
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
@@ -88,8 +88,8 @@ export class Dialler {
   }
 
   /**
-   * A new stream to a peer, for the first of the protocols that it knows. Goes on to the next connection when the one that it was to use turns out to be closing: 1. both sides had dialled, and have
-   * two; 2. the peer cuts them; 3. it is asked here before either is known to be lost. Whatever else fails is tried once more. A connection on which
+   * Opens a stream to a peer, with the first of the protocols that the peer knows. Tries the next connection when the chosen one turns out to be closing: 1. both sides had dialled, and have
+   * two; 2. the peer cuts them; 3. this node opens a stream before it knows that either is lost. Other failures, except those in FINAL, are retried once. A connection on which
    * nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
    */
   async openStream (peer: PeerId, protocol: string | string[], { timeout = CONNECT_TIMEOUT, signal, onConnected }: OpenStreamOptions = {}): Promise<Stream> {
@@ -121,13 +121,13 @@ export class Dialler {
     }
   }
 
-  /** Where a peer is tried first, as an operator writes it; undefined = nobody has told where it is. */
+  /** The address at which a peer is dialled first, as an operator writes it; undefined = no address is known. */
   triedAt (peer: PeerId): string | undefined {
     const [first] = this.#order.sort(this.#init.addressesOf(peer))
     return first === undefined ? undefined : hostAndPort(first)
   }
 
-  /** Why the last attempt to reach a peer failed. It is asked later: a refusal may be over by then. */
+  /** Why the last attempt to reach a peer failed. Recorded at the time, because a refusal may be over when this is called. */
   obstacleTo (peer: PeerId): Obstacle {
     return this.#obstacles.get(peer.toString()) ?? 'network'
   }
@@ -141,12 +141,12 @@ export class Dialler {
     return this.#connectionTo(peer) !== undefined
   }
 
-  /** Those that are open, the oldest first. */
+  /** The open connections to a peer, the oldest first. */
   connectionsTo (peer: PeerId): Connection[] {
     return this.#init.connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
   }
 
-  /** One more connection to a peer, to where its last one led. */
+  /** Opens an additional connection to a peer, preferably to the host of its last one. */
   async connectAnew (peer: PeerId, timeout: number): Promise<Connection> {
     const addresses = this.#order.sort(this.#init.addressesOf(peer))
     const host = this.#hosts.get(peer.toString())
@@ -154,7 +154,7 @@ export class Dialler {
     return this.#init.connectionManager.openConnection(address, { signal: AbortSignal.timeout(timeout), force: true })
   }
 
-  /** Cuts the connection that a stream to a peer is on, where it is still open: there may be a newer one. */
+  /** Cuts only the connection that carries this stream, if it is still open: the peer may have a newer one. */
   abortConnectionOf (stream: Stream, peer: PeerId, reason: Error): void {
     for (const connection of this.#init.connectionManager.getConnections(peer)) {
       if (connection.streams.includes(stream)) hangUp(connection, reason)
@@ -167,9 +167,9 @@ export class Dialler {
   }
 
   /**
-   * The connection that comes first: the peer may dial us while our own dial waits in vain. Begun while a cable was
-   * cut, that one waits on after it was mended, and whoever shared it would take the peer for unreachable. It is not
-   * called off: if both sides did that, having dialled at once, none of the two connections would be left.
+   * Resolves with whichever connection opens first: the peer may dial us while our own dial waits in vain. A dial begun while a cable was
+   * cut keeps waiting after the repair, and all who share it would take the peer for unreachable. Our dial is not
+   * cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
    */
   async #firstConnectionTo (peer: PeerId): Promise<Connection> {
     const { events, isMember } = this.#init
@@ -197,7 +197,7 @@ export class Dialler {
     const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
     const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
     const host = this.#hosts.get(peer.toString())
-    // it was there a moment ago, and nothing listens there any more: its other addresses may be of networks that this host is not on, and silent
+    // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host is not on, and stay silent
     const isGone = (address: Multiaddr, err: unknown): boolean => hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
     try {
       return await this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone))
@@ -217,7 +217,7 @@ export class Dialler {
     }
   }
 
-  /** The connection that there is to a peer. @throws PeerUnreachableError when this node refuses the peer */
+  /** The open connection to a peer, if any. @throws PeerUnreachableError when this node refuses the peer */
   #openTo (peer: PeerId): Connection | undefined {
     const id = peer.toString()
     if (this.#init.isRefused?.(id) !== true) return this.#connectionTo(peer)
@@ -232,15 +232,15 @@ export class Dialler {
 
 type Dial = (where: PeerId | Multiaddr, signal: AbortSignal) => Promise<Connection>
 
-/** Milliseconds that an address has at first, where there are others; twice as many in each further round. */
+/** Milliseconds that each of several addresses gets to answer in the first round; doubled in each further round. */
 const ADDRESS_PATIENCE = 1_000
 
 /**
- * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first one than there is time for all,
- * so that one dead address makes two members give each other up. A live one may need longer, too: it has its turn again.
+ * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first address than the whole dial may take,
+ * so one dead address would make two members give each other up. A live address may be slow, too, so one that timed out is tried again.
  *
  * @param isGone - whether a failure at an address says that the peer is nowhere else either
- * @throws AggregateError when none is left that may answer
+ * @throws AggregateError when all addresses have failed
  */
 async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, signal: AbortSignal, isGone: (address: Multiaddr, err: unknown) => boolean): Promise<Connection> {
   const failures: unknown[] = []
@@ -248,7 +248,7 @@ async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, si
   for (let patience = ADDRESS_PATIENCE; left.length > 0; patience *= 2) {
     const late: Multiaddr[] = []
     for (const address of left) {
-      // the last one has all the time that there is
+      // an address that is alone in its round gets all the remaining time
       const silence = left.length + late.length === 1 ? undefined : AbortSignal.timeout(patience)
       try {
         return await dial(address, either(signal, silence))
@@ -263,7 +263,7 @@ async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, si
   throw new AggregateError(failures, 'no address of the peer answers')
 }
 
-/** Name of the error of a connection that counts as open, and whose muxer has given up. */
+/** Name of the error from a connection that still counts as open, although its muxer has given up. */
 const CLOSING = 'ConnectionClosedError'
 /** Names of errors that a stream would fail with on another connection as well. */
 const FINAL = new Set(['AbortError', 'TimeoutError', 'UnsupportedProtocolError'])
@@ -284,13 +284,13 @@ function either (one: AbortSignal, other: AbortSignal | undefined): AbortSignal 
   return other === undefined ? one : firstOf(one, other)
 }
 
-/** In which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not answer may take all the time that a dial has. */
+/** Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not answer may take all the time that a dial has. */
 export class DialOrder {
-  /** How many dials to a peer have run out of time, by its id: each next one begins further down. At most MAX_MEMBERS. */
+  /** How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most MAX_MEMBERS. */
   readonly #late = new Map<string, number>()
   readonly #interfaces: typeof networkInterfaces
 
-  /** @param interfaces - of this host */
+  /** @param interfaces - lists the network interfaces of this host */
   constructor (interfaces: typeof networkInterfaces = networkInterfaces) {
     this.#interfaces = interfaces
   }
@@ -302,7 +302,7 @@ export class DialOrder {
     return addresses.map(address => ({ address, rank: rank(address, own) })).sort((a, b) => a.rank - b.rank).map(({ address }) => address)
   }
 
-  /** All of a peer's addresses. @returns with them what {@link ranOutOfTime} is to be told */
+  /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
   of (peer: PeerId, addresses: readonly Multiaddr[]): { addresses: Multiaddr[], turn: number } {
     const turn = this.#late.get(peer.toString()) ?? 0
     if (addresses.length < 2) return { addresses: [...addresses], turn }
@@ -311,7 +311,7 @@ export class DialOrder {
     return { addresses: [...sorted.slice(from), ...sorted.slice(0, from)], turn }
   }
 
-  /** A dial that several waited for counts once. */
+  /** Notes that a dial timed out. It counts once, however many callers waited for it. */
   ranOutOfTime (peer: PeerId, turn: number): void {
     const id = peer.toString()
     if ((this.#late.get(id) ?? 0) === turn) putLast(this.#late, id, turn + 1, MAX_MEMBERS)
@@ -319,8 +319,8 @@ export class DialOrder {
 }
 
 /**
- * A firewall lets members reach each other by a network that they share, if by any: first by the subnet of an interface, public or not, then by
- * what is routed in the same private network. Other private addresses may be those of a bridge inside the peer's host, and loopback leads to this one.
+ * Lower ranks are dialled first. A firewall most likely lets members through on a network that they share: first the subnet of an interface, public or not, then
+ * addresses routed in the same private network. Other private addresses may belong to a bridge inside the peer's host, and loopback leads to this host.
  */
 function rank (address: Multiaddr, { subnets, routed }: Networks): number {
   if (isLoopback(address)) return 4
@@ -329,10 +329,10 @@ function rank (address: Multiaddr, { subnets, routed }: Networks): number {
   return isIn(address, routed) ? 1 : 3
 }
 
-/** Of this host: the subnets of its interfaces, and the private networks that these are parts of. */
+/** The subnets of this host's interfaces, and the private networks that contain them. */
 interface Networks { readonly subnets: BlockList, readonly routed: BlockList }
 
-/** Of private networks that clouds and VPNs route within: an interface tells of a part of them, often of its own address alone. */
+/** Prefix length of the private networks that clouds and VPNs route within. An interface shows only a part of such a network, often just its own address. */
 function routedBits (address: string): number {
   if (address.startsWith('10.')) return 8
   return address.startsWith('100.') ? 10 : Infinity
@@ -349,7 +349,7 @@ function networksOf (interfaces: typeof networkInterfaces): Networks {
       networks.routed.addSubnet(address, Math.min(Number(bits), routedBits(address)), family)
     }
   } catch {
-    // that takes a file descriptor: it is only about which one is tried first
+    // listing the interfaces takes a file descriptor; without the list, only the order of the addresses suffers
   }
   return networks
 }

@@ -1,7 +1,7 @@
 // Divides this node's time among its peers, so that a peer that asks for much does not hold up the others.
 //
 // A pass is one round of the event loop. In each pass, a peer that asks for little is answered at once. A peer that has sent more than fits into one turn
-// waits with the rest. One of the waiting peers has a turn in each pass: so many busy peers hold up the others for no longer than one does.
+// waits with the rest. One of the waiting peers has a turn in each pass: thus many busy peers hold up the others no longer than one does.
 
 import { nextRound as inNextRound, rightAfter } from '../clock.js'
 import { listenShortly } from '../libp2p/short-cut.js'
@@ -10,32 +10,32 @@ import type { Clock } from '../clock.js'
 import type { IncomingValues } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
 
-/** Milliseconds of a turn at the least, and of one while nobody else asks: then it only has to leave time for the rest of the process. */
+/** Minimum length of a turn in milliseconds. TURN_ALONE applies while no other peer asks: then a turn only has to leave time for the rest of the process. */
 export const TURN = 0.3
 export const TURN_ALONE = 2
 /**
- * A round that takes long, for whatever reason, has a turn of this part of it, up to so many milliseconds: else a process that is busy
- * with its own affairs would answer next to nobody. With a longest turn of 5 ms an overload of loads lasts for seconds, with 20 ms for a second. What a turn
- * asks for may cost more than this part later, where loaders are at work in this very process; then rounds grow until turns are that long.
+ * After a slow round, whatever the cause, a turn lasts TURN_PART of that round, up to LONGEST_TURN milliseconds. Otherwise a process that is busy
+ * with its own work would answer next to nobody. With a longest turn of 5 ms an overload of loads lasts for seconds, with 20 ms for a second. What a turn
+ * asks for may cost more than TURN_PART later, when loaders run in this process; then rounds grow until turns reach LONGEST_TURN.
  */
 export const TURN_PART = 0.15
 export const LONGEST_TURN = 20
 /** Milliseconds without a request of another peer after which a peer counts as the only one that asks. */
 export const ALONE_AFTER = 10
-/** Milliseconds that a value costs that is not in memory, beyond the moment that it is asked for in; the loader's own work not counted. */
+/** Milliseconds charged for a value that is not in memory, for the work that follows the request. The loader's own work is not counted. */
 export const LOAD_CHARGE = 0.05
-/** Frames between two looks at the clock, which takes a tenth of what the shortest of them does. */
+/** Frames between two readings of the clock. A reading costs a tenth of the cheapest frame. */
 const FRAMES_PER_LOOK = 4
 
-/** Has something waiting. Runs in a turn of its peer's; @returns whether something is left */
+/** Works on a stream's waiting requests, in its peer's turn. @returns whether something is left */
 export type Backlog = () => boolean
 
-/** What one peer has used of the pass that is under way, on all its streams, and what of it waits. */
+/** How much of the current pass one peer has used on all its streams, and which of its streams wait. */
 export class Share {
   pass = -1
   /** Milliseconds. */
   used = 0
-  /** One of each of its streams that has something waiting. */
+  /** One backlog for each of the peer's streams that has something waiting. */
   readonly backlogs: Backlog[] = []
 }
 
@@ -46,14 +46,14 @@ export class FairTurns {
   /** The peers that wait, in the order of their turns. */
   readonly #waiting = new Set<Share>()
   #pass = 0
-  /** Milliseconds of a turn in it. */
+  /** Length of a turn in this pass, in milliseconds. */
   #length = TURN
   #isPassing = false
-  /** Who asked last, when, and when somebody else did last before. */
+  /** The peer that asked last, when it did, and when a different peer last asked. */
   #last: Share | undefined
   #lastAt = -Infinity
   #othersAt = -Infinity
-  /** Of the turn that is under way: when it began, and when it is over. */
+  /** When the current turn began, and when it ends. */
   #begin = 0
   #end = 0
   #isAlone = false
@@ -71,7 +71,7 @@ export class FairTurns {
     return streams
   }
 
-  /** What a peer has sent is worked on, as far as its turn goes: `work` asks {@link isOver} after each frame. */
+  /** Runs `work` in a peer's turn. `work` must check {@link isOver} after each frame. */
   take (share: Share, work: () => void): void {
     this.#beginTurn(share)
     try {
@@ -93,7 +93,7 @@ export class FairTurns {
     this.#looks = FRAMES_PER_LOOK
   }
 
-  /** Counts so many milliseconds more for the turn under way: what the peer asked for costs them later. Not while no other peer asks. */
+  /** Charges the current turn `ms` milliseconds that the peer's request will cost later. Does nothing while no other peer asks. */
   charge (ms: number): void {
     if (this.#isAlone) return
     this.#end -= ms
@@ -101,7 +101,7 @@ export class FairTurns {
     this.#looks = FRAMES_PER_LOOK
   }
 
-  /** The rest waits for its turn. */
+  /** Queues a backlog for the peer's next turn. */
   wait (share: Share, backlog: Backlog): void {
     share.backlogs.push(backlog)
     this.#waiting.add(share)
@@ -138,13 +138,13 @@ export class FairTurns {
       if (next === undefined) return
       this.#waiting.delete(next)
       this.#workOff(next)
-      // however many streams it has, it stands in the queue once
+      // however many streams the peer has, it stands in the queue once
       if (next.backlogs.length > 0) this.#waiting.add(next)
       if (this.#waiting.size > 0) this.#passLater()
     })
   }
 
-  /** One of its streams has the turn, the next one its next. */
+  /** Gives the peer's turn to one of its streams. The streams take turns. */
   #workOff (share: Share): void {
     const backlog = share.backlogs.shift()
     if (backlog === undefined) return
@@ -157,7 +157,7 @@ export class FairTurns {
 // The reading end of a stream of requests: frames are worked on in their order, as far as the peer's turn goes. The rest waits, and
 // meanwhile the stream is not read.
 
-/** Goes on with a frame that asks for much, as far as the turn goes. @returns whether something is left of it */
+/** Continues a frame that asks for much, until the turn is over. @returns whether work on the frame is left */
 export type Rest = () => boolean
 
 export interface InletInit {
@@ -165,17 +165,17 @@ export interface InletInit {
   turns: FairTurns
   /** What the peer has used of the pass, on all its streams. */
   share: Share
-  /** For large values. */
+  /** Room for large values that arrive. */
   arrivals?: IncomingValues | undefined
-  /** Something came. */
+  /** Called when bytes arrive. */
   onMessage: () => void
-  /** Gets each frame without its length, as a view that is valid during the call. @returns what is left of it @throws ProtocolViolationError */
+  /** Gets each frame without its length, as a view that is valid during the call. @returns the remaining work on the frame, if any @throws ProtocolViolationError */
   onFrame: (frame: Buffer) => Rest | undefined
   /** Gets the id of each frame for which there is no room. */
   onLeftOut: (id: number) => void
-  /** The frames of a turn were worked on. */
+  /** Called after the frames of each turn. */
   onTurn: () => void
-  /** Whether so much waits to be sent that nothing is to be asked. */
+  /** Whether so much waits to be sent that no more requests should be read. */
   isBehind: () => boolean
   onFailure: (err: Error) => void
 }
@@ -184,11 +184,11 @@ export class Inlet {
   readonly #init: InletInit
   readonly #reader: FrameReader
   readonly #pressure: BackPressure
-  /** Of the frame that was worked on last. */
+  /** The remaining work on the last frame. */
   #rest: Rest | undefined
   /** Something is left for another turn. */
   #isWaiting = false
-  /** It has none before the peer has read what was answered. */
+  /** The stream gets no turn until the peer has read its answers. */
   #isStalled = false
 
   constructor (init: InletInit) {
@@ -206,7 +206,7 @@ export class Inlet {
     })
   }
 
-  /** Less waits to be sent. */
+  /** To be called when less waits to be sent: resumes reading, if possible. */
   readOn (): void {
     const { turns, share, isBehind } = this.#init
     if (this.#isStalled && !isBehind()) {
@@ -216,7 +216,7 @@ export class Inlet {
     this.#pressure.readOn()
   }
 
-  /** Nothing more is wanted. */
+  /** Drops all requests that still wait. */
   close (): void {
     this.#rest = undefined
     this.#reader.close()
@@ -247,7 +247,7 @@ export class Inlet {
     })
     if (this.#hasMore) return true
     this.#isWaiting = false
-    // in a turn of its own
+    // deferred: what the resumed stream delivers needs a turn of its own
     rightAfter(() => { this.#pressure.readOn() })
     return false
   }
@@ -271,7 +271,7 @@ export class BackPressure {
 
   /**
    * @param isBehind - whether so much waits to be read, or worked on, that nothing is to be added
-   * @param onFailure - the stream has ended meanwhile
+   * @param onFailure - called if the stream has ended meanwhile
    */
   constructor (stream: Pick<Stream, 'pause' | 'resume'>, isBehind: () => boolean, onFailure: (err: Error) => void) {
     this.#stream = stream
@@ -279,18 +279,18 @@ export class BackPressure {
     this.#onFailure = onFailure
   }
 
-  /** To be called when there is more. */
+  /** To be called when more data waits. */
   pauseIfBehind (): void {
     if (this.#isPaused || this.#isResuming || !this.#isBehind()) return
     this.#isPaused = true
     this.#try(() => { this.#stream.pause() })
   }
 
-  /** To be called when there is less. */
+  /** To be called when less data waits. */
   readOn (): void {
     if (!this.#isPaused || this.#isBehind()) return
     this.#isPaused = false
-    // libp2p hands on what has waited, and only then lets the peer send more: also if the stream was paused again in between
+    // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in between
     this.#isResuming = true
     this.#try(() => { this.#stream.resume() })
     this.#isResuming = false

@@ -1,4 +1,4 @@
-// The stream on which this node asks one peer: opened when it is first needed, and not tried for a while where that failed.
+// The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a failure.
 
 import { NotStartedError, TimeoutError } from '@libp2p/interface'
 import { within } from '../clock.js'
@@ -18,7 +18,7 @@ import type { Logger, PeerId } from '@libp2p/interface'
 
 /** What the links to all peers have in common. */
 export interface LinkSettings {
-  /** Milliseconds that a peer may stay silent with a request open, and for which it is left alone then. */
+  /** Milliseconds that a peer may stay silent with a request open, and for which it is then not asked. */
   timeout: number
   ways: Pick<Ways, 'open'>
   clock: Clock
@@ -28,23 +28,23 @@ export interface LinkSettings {
   readonly isStarted: boolean
 }
 
-/** What the peer is told of its link. */
+/** What a link reports to its Peer object. */
 export interface LinkEvents {
   /** There is a new stream. */
   onOpen: () => void
-  /** No stream could be opened. @param since - {@link Clock.now} when that was begun @param isRefused - the peer's host refused a connection, and no other member hears the peer */
+  /** No stream could be opened. @param since - {@link Clock.now} when the attempt began @param isRefused - the peer's host refused a connection, and no other member hears the peer */
   onFailed: (since: number, isRefused: boolean) => void
-  /** The stream has ended. @param contactAt - when the newest request was sent that was answered on it @param via - the member that it led through */
+  /** The stream has ended. @param contactAt - when its newest answered request was sent @param via - the member that relayed it */
   onEnd: (reason: Error, contactAt: number | undefined, via: string | undefined) => void
   /** The peer was silent for too long; its stream is closed. */
   onSilence: (err: Error) => void
-  /** The peer has been silent for a second, on a connection of the two. */
+  /** The peer has been silent for a second on a direct connection. */
   onSilent: () => void
 }
 
 /**
- * Of the streams for requests that a peer takes from an honest member, this node opens so many. A peer that does not take this node for a member ends each of them with the
- * next removal: where all were used, it would take this node for one that breaks the rules, and refuse it.
+ * This node opens at most this fraction of the streams that RATES allows. A peer that does not count this node as a member ends each stream at the
+ * next removal. If this node used up the whole rate, the peer would take it for an offender, and refuse it.
  */
 const SHARE = 0.25
 
@@ -55,9 +55,9 @@ type State =
 export class Link {
   /** The asking end of the stream, where there is one. */
   open: Requester | undefined
-  /** The member that it leads through; undefined = it is on a connection to the peer, or there is none. */
+  /** The member that relays the open stream; undefined = the stream is on a direct connection. */
   via: string | undefined
-  /** {@link Clock.now} when it began to be opened. */
+  /** {@link Clock.now} when this node began to open the stream. */
   #openedAt = Infinity
   readonly #peer: PeerId
   readonly #settings: LinkSettings
@@ -81,7 +81,7 @@ export class Link {
     return this.open === undefined ? Infinity : this.#openedAt
   }
 
-  /** The peer does not answer on the connection that the stream is on, for a second or more. */
+  /** The stream is on a direct connection, and the peer has not answered for a second or more. */
   get isSilent (): boolean {
     return this.via === undefined && this.open?.isSilent === true
   }
@@ -111,8 +111,8 @@ export class Link {
   }
 
   /**
-   * As {@link requester}, but tries also a peer that was given up; and once more one whose host refuses, for that may be from before this call: 1. a process has died, and this node
-   * dials it; 2. it is started anew, and loads a value; 3. that is removed, and it has to be told; 4. the refusal arrives.
+   * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the refusal may predate this call: 1. a process has died, and this node
+   * dials it; 2. it restarts, and loads a value; 3. the value is removed, and the process has to be told; 4. the refusal arrives.
    */
   async reach (): Promise<Requester> {
     try {
@@ -123,7 +123,7 @@ export class Link {
     }
   }
 
-  /** Gets to a peer that was given up go on failing at once meanwhile: their callers are better served by another member than by waiting. */
+  /** While this tries a peer that was given up, gets to it still fail at once: their callers are better served by another member than by waiting. */
   #reach (): Promise<Requester> {
     if (this.#state?.name !== 'failed') return this.requester()
     if (this.#mayOpenNone && this.#reaching === undefined) return Promise.reject(this.#endedTooMany())
@@ -145,7 +145,7 @@ export class Link {
     this.open?.close(reason)
     const state = this.#state
     if (state?.name !== 'opening') return
-    // what it comes to is not wanted any more
+    // the stream that is being opened is not wanted any more
     this.#state = undefined
     state.giveUp(reason)
   }
@@ -155,7 +155,7 @@ export class Link {
     const { open } = this
     const state = this.#state
     const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason)
-    // first: what is rejected below finds it so, and the end of a link that is none any more is no news
+    // set the state first: the requests rejected below must see it, and the closed stream must not count as the current one
     this.#fail(error, this.#settings.timeout)
     open?.close(reason)
     if (state?.name === 'opening') state.giveUp(error)
@@ -168,12 +168,12 @@ export class Link {
     open?.close(reason)
   }
 
-  /** The peer is connected again: whatever it failed at before, it may be asked. */
+  /** The peer is connected again: it may be asked again, whatever failed before. */
   retry (): void {
     if (this.#state?.name === 'failed') this.#state = undefined
   }
 
-  /** Has requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
+  /** Makes requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
   #fail (error: Error, ms: number): void {
     const failed: State = { name: 'failed', error }
     this.open = undefined
@@ -186,7 +186,7 @@ export class Link {
     const since = this.#settings.clock.now()
     const connections = this.#connections
     let way = await this.#openStream(isWanted)
-    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a member that leads to it; 3. the peer connects; 4. that member is found
+    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer connects; 4. the relay is found
     if (way.via !== undefined && connections !== this.#connections && isWanted()) {
       way.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
       way = await this.#openStream(isWanted)
@@ -209,7 +209,7 @@ export class Link {
     return requester
   }
 
-  /** There is a connection to the peer, which is better than a way through another member. What is under way is asked anew. */
+  /** Closes a relayed stream, because there is a direct connection now. Open requests are sent again. */
   goStraight (): void {
     this.#connections++
     if (this.via !== undefined) this.open?.close(new ConnectionLostError('there is a connection to the peer again'))
@@ -225,7 +225,7 @@ export class Link {
       const refused = isRefusal(err)
       this.#events.onFailed(start, refused)
       const error = new PeerUnreachableError(this.#peer.toString(), messageOf(err), err, refused)
-      // who did not answer for so long is frozen, or cut off: the next one to ask is not to wait as long
+      // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
       if (isWanted()) this.#fail(error, clock.now() - start < patience ? CONNECT_PAUSE : timeout)
       throw error
     }
@@ -255,7 +255,7 @@ export class Link {
   }
 }
 
-/** All that opening a stream does has a time of its own, as far as libp2p keeps to it; who waits for the stream is not to rely on that. */
+/** An overall deadline for opening a stream. Each step has its own timeout, but callers must not depend on libp2p keeping to those. */
 async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise<Way> {
   let isLate = false
   try {
@@ -264,6 +264,6 @@ async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise
       throw new TimeoutError(`no stream within ${ms} ms`)
     })
   } finally {
-    if (isLate) opening.then(({ stream }) => { stream.abort(new TimeoutError('it was opened too late')) }, () => { /* who waited for it has been told */ })
+    if (isLate) opening.then(({ stream }) => { stream.abort(new TimeoutError('it was opened too late')) }, () => { /* the caller already has its TimeoutError */ })
   }
 }

@@ -23,7 +23,7 @@ export interface NewsTopicInit {
   topic: string
   /** @param author - the peer that signed the news, whoever passed it on */
   onNews: (author: string, news: MemberRecord) => void
-  /** A peer passes on what its author has not signed. Whoever is honest looks at that first. */
+  /** A peer passes on what its author has not signed. An honest peer checks the signature first. */
   onForgery: (id: string) => void
   log: Logger
 }
@@ -73,14 +73,14 @@ export function newsTopicOf (cluster: string): string {
   return `/groupcache/${encodeURIComponent(cluster)}/news/${PROTOCOL_VERSION}`
 }
 
-/** Without its groups where it would be too long with them: the member is taken to have each then. */
+/** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */
 export function encodeRecord (record: MemberRecord): Uint8Array {
   const bytes = Buffer.from(JSON.stringify(record))
   return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined ? Buffer.from(JSON.stringify({ ...record, groups: undefined })) : bytes
 }
 
 const UTF8 = new TextDecoder()
-/** A record that is written anew is at most so many times as long as it came: a byte that is no UTF-8 becomes three, and `1e15` sixteen digits. */
+/** Re-encoding makes a record at most this many times longer: an invalid UTF-8 byte becomes three, and `1e15` sixteen digits. */
 const MOST_GROWTH = 4
 
 /** @returns undefined for bytes that are no member record */
@@ -89,7 +89,7 @@ export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
   try {
     const record = parseRecord(JSON.parse(UTF8.decode(bytes)))
     if (record === undefined || !isPeerIdText(record.id)) return undefined
-    // it is passed on, and written by us it may be longer than it came
+    // this node passes the record on, and re-encoded it may exceed the limit
     return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES ? undefined : record
   } catch {
     return undefined
@@ -100,7 +100,7 @@ export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
 // own first, and closes; the answerer takes them in, and only then sends its own.
 
 const PIECE_BYTES = 32 * 1024
-/** Of a table that has come and was not looked at. */
+/** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024
 
 export interface TableExchangeInit {
@@ -109,7 +109,7 @@ export interface TableExchangeInit {
   registrar: Registrar
   /** What this node sends, its own record first. */
   records: () => readonly MemberRecord[]
-  /** What this node tells of itself may depend on whom it meets first. Never rejects. */
+  /** Awaited before this node sends its table: what it says of itself may depend on whom it meets first. Never rejects. */
   beforeTelling: (peer: PeerId) => Promise<void>
   /** Takes in what a peer sent, its own record first. */
   onRecords: (peer: PeerId, records: MemberRecord[]) => void
@@ -119,7 +119,7 @@ export interface TableExchangeInit {
 
 export class TableExchange {
   readonly #init: TableExchangeInit
-  /** By peer id, a swap on a connection that has sent nothing yet: it will tell all that another one would. */
+  /** By peer id, a swap on an open connection that has sent nothing yet. Callers share it: it will send all that a second swap would. */
   readonly #beginning = new Map<string, Promise<MemberRecord>>()
 
   constructor (init: TableExchangeInit) {
@@ -148,7 +148,7 @@ export class TableExchange {
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
     signal?.throwIfAborted()
-    // no part of what is shared: it may wait for a swap with the same peer
+    // outside the shared swap, because this may itself wait for a swap with the same peer
     await this.#init.beforeTelling(peer)
     return untilAborted(signal, this.#beginning.get(peer.toString()) ?? this.#begin(peer))
   }
@@ -156,7 +156,7 @@ export class TableExchange {
   #begin (peer: PeerId): Promise<MemberRecord> {
     const { dialler, protocol } = this.#init
     const opening = dialler.openStream(peer, protocol)
-    // a dial may go to where the peer is no more, while another caller connects to where it is
+    // not shared: this dial may go to an old address, while another caller connects to the current one
     if (!dialler.isConnected(peer)) return opening.then(stream => this.#swapOn(stream, peer))
     const id = peer.toString()
     const swap = opening.finally(() => { this.#beginning.delete(id) }).then(stream => this.#swapOn(stream, peer))
@@ -166,7 +166,7 @@ export class TableExchange {
 
   async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
     const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
-    // who does not answer this is frozen, or gone: the connection is of no use
+    // a peer that does not answer this is frozen, or gone: the connection is of no use
     const onSilence = (): void => { this.#init.dialler.abortConnectionOf(stream, peer, silence.reason as Error) }
     silence.addEventListener('abort', onSilence, { once: true })
     try {
@@ -181,7 +181,7 @@ export class TableExchange {
       this.#init.network.peer(peer).noteViolation(err)
       throw err
     } finally {
-      // the signal runs on after an answer
+      // the timeout still fires after an answer
       silence.removeEventListener('abort', onSilence)
     }
   }
@@ -191,7 +191,7 @@ export class TableExchange {
     await stream.close()
   }
 
-  /** In few pieces: each is a message of its own, to be encrypted, written and acknowledged. */
+  /** Encodes the table in few pieces: each piece is a message of its own, to be encrypted, written and acknowledged. */
   * #encodedRecords (): Generator<Uint8ArrayList> {
     let piece = new Uint8ArrayList()
     for (const record of this.#init.records()) {
@@ -234,7 +234,7 @@ function recordsOf (stream: Stream): AsyncGenerator<Uint8ArrayList> {
   return messagesOf(stream, { maxDataLength: MAX_RECORD_BYTES, maxWaiting: MAX_WAITING_BYTES })
 }
 
-/** @param onRecord - called before each record is decoded, which costs more than to send one. When it throws, the rest is not decoded. */
+/** @param onRecord - called before each record is decoded, which costs more than sending one. When it throws, the rest is not decoded. */
 async function readRecords (source: AsyncGenerator<Uint8ArrayList>, peer: PeerId, onRecord?: () => void): Promise<MemberRecord[]> {
   const records: MemberRecord[] = []
   for await (const bytes of source) {
@@ -244,7 +244,7 @@ async function readRecords (source: AsyncGenerator<Uint8ArrayList>, peer: PeerId
     if (records.push(record) > MAX_MEMBERS) throw new ProtocolViolationError(`a table of more than ${MAX_MEMBERS} members`)
   }
   const [first] = records
-  // it may have died before it sent any of it
+  // no offence: the peer may have died before it sent anything
   if (first === undefined) throw new ConnectionLostError('the peer closed the stream before its table had come')
   if (first.id !== peer.toString()) throw new ProtocolViolationError(`expected a table that begins with the record of ${peer.toString()}, got that of ${first.id}`)
   return records

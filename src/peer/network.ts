@@ -1,4 +1,4 @@
-// The other processes that this node has to do with: one object for each, for as long as anything is known of it that matters.
+// The other processes that this node deals with: one Peer object each, kept for as long as anything known about it matters.
 
 import { AbortError } from '@libp2p/interface'
 import { LARGE_TEST_TIME, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS, MAX_SMALL_BYTES } from '../constants.js'
@@ -36,9 +36,9 @@ import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
 export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Pick<OffencesInit, 'onRefused' | 'onReadmitted'>, Partial<Pick<ReachInit, 'others' | 'random' | 'onApart'>> {
-  /** Carry cluster and version, so that others are refused by name; the newest first. See wire/frames.ts. */
+  /** Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See wire/frames.ts. */
   protocols: string[]
-  /** By which members lead streams on for each other. @default none does */
+  /** The protocol by which members relay streams for each other. @default no relaying */
   relayProtocol?: string | undefined
   /** Whether this node talks to a peer that comes through another member. @default to everybody */
   isWelcome?: ((id: string) => boolean) | undefined
@@ -47,21 +47,21 @@ export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 
 
 /** A peer needs one stream to us; a few more are taken while an old one is being closed. */
 const MAX_INBOUND_STREAMS = 8
-/** So many peers are not worth a look at whom to forget. */
+/** Below this number of peers, none is forgotten. */
 const FEW = 64
 
 export class Network implements Others {
-  /** Of all that is asked of this node, on whatever protocol. */
+  /** Divides this node's time among the requests of all peers, on every protocol. */
   readonly turns: FairTurns
   readonly reach: Reach
   readonly #relay: Relay | undefined
   readonly #init: NetworkInit
   readonly #peers = new Map<string, Peer>()
-  /** Peers with a stream to or from this node, or with a lease of this node's. Some may have neither any more. */
+  /** Peers that have a stream to or from this node, or a lease that it granted. Some may have neither any more. */
   readonly #inTouch = new Set<Peer>()
   readonly #offences: Offences
   readonly #settings: PeerSettings
-  /** How many peers there may be before it is looked whom to forget. */
+  /** The number of peers at which #forget runs next. */
   #limit = FEW
   #isStarted = false
 
@@ -75,7 +75,7 @@ export class Network implements Others {
       clock,
       log: (format, ...args) => { log.error(format, ...args) },
       onRefused: id => {
-        // no way leads round that
+        // a refused peer is not to be reached through a relay either
         this.reach.forget(id)
         onRefused(id)
       },
@@ -104,7 +104,7 @@ export class Network implements Others {
     await Promise.all([...protocols.map(protocol => registrar.handle(protocol, this.#onStream, { maxInboundStreams: MAX_INBOUND_STREAMS, maxOutboundStreams: MAX_INBOUND_STREAMS })), this.#relay?.start()])
   }
 
-  /** Rejects what is pending. */
+  /** Rejects all pending requests. */
   async stop (): Promise<void> {
     this.#isStarted = false
     const reason = new ConnectionLostError('this node was stopped')
@@ -114,15 +114,15 @@ export class Network implements Others {
     await Promise.all([...protocols.map(protocol => registrar.unhandle(protocol)), this.#relay?.stop()])
   }
 
-  /** The process with an id: the same object for as long as anything is known of it. @throws InvalidParametersError for what is no peer id */
+  /** Returns the process with this id: the same object for as long as this node remembers it. @throws InvalidParametersError for an invalid peer id */
   peer (who: string | PeerId): Peer {
     const id = who.toString()
     return this.#peers.get(id) ?? this.#add(id, who)
   }
 
   /**
-   * Whether a peer answers within `timeout` milliseconds, on the stream that requests take: that is what matters. One that this node asks nothing else for a while
-   * is probed all the same: 1. several members cut it off, for a removal that it did not confirm; 2. it is well, and connected; 3. if none of them asked it,
+   * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A peer that this node has given up for a while
+   * is pinged all the same: 1. several members cut it off, for a removal that it did not confirm; 2. it is well, and connected; 3. if none of them asked it,
    * all would take it for silent, and the first word of its death would be believed.
    */
   ping (id: string, timeout: number): Promise<boolean> {
@@ -134,7 +134,7 @@ export class Network implements Others {
     return this.peer(via).call(PROBE, id, { timeout }).catch(() => 'unheard')
   }
 
-  /** Whether this node hears a member itself, and not through others. On behalf of one that does not. */
+  /** Whether this node hears a member directly, not through others. Another member asks this when it does not hear that member. */
   async hears (id: string, timeout: number): Promise<Probed> {
     const { dialler, clock } = this.#init
     const { peerId } = this.peer(id)
@@ -142,7 +142,7 @@ export class Network implements Others {
       if (await this.ping(id, timeout)) return 'answers'
       if (dialler.isConnected(peerId)) return 'silent'
     }
-    // it may have died in the last moment, with its connection
+    // the member may have just died, and its connection with it
     const outcome = await within(clock, timeout, dialler.tryConnect(peerId), () => 'failed')
     if (outcome !== 'connected') return outcome === 'refused' ? 'gone' : 'silent'
     return await this.ping(id, timeout) ? 'answers' : 'silent'
@@ -187,7 +187,7 @@ export class Network implements Others {
     return this.#lately().filter(({ isAsked }) => isAsked)
   }
 
-  /** Peers that count on being told of removals, by id, and {@link Clock.now} until when at the latest. */
+  /** Peers that count on being told of removals, by id, each with the latest {@link Clock.now} until which it does. */
   holders (): Map<string, number> {
     const now = this.#init.clock.now()
     const holders = new Map<string, number>()
@@ -195,12 +195,12 @@ export class Network implements Others {
     return holders
   }
 
-  /** Ends every lease of this node's: the peers open new streams. */
+  /** Ends every lease that this node has granted. The peers then open new streams. */
   endLeases (reason: Error): void {
     for (const peer of this.#lately()) peer.endLeases(reason)
   }
 
-  /** What peers did is forgotten: the node stops. */
+  /** Forgets the offences and accounts of all peers. Called when the node stops. */
   forgive (): void {
     this.#offences.clear()
     for (const peer of this.#peers.values()) peer.forgive()
@@ -219,8 +219,8 @@ export class Network implements Others {
   }
 
   /**
-   * A peer is forgotten when nothing of it is open, spent or promised, and it was never heard. Of those that were, the MAX_MEMBERS heard last stay: when one
-   * of them is back, this node has to know for how long it may have missed removals. What peers did is remembered apart, see account.ts.
+   * Forgets peers that have no stream, lease or spent allowance. Of those that were ever heard, the MAX_MEMBERS heard last stay: when one
+   * of them comes back, this node has to know for how long it may have missed removals. Offences are remembered separately, see account.ts.
    */
   #forget (): void {
     // this call drops silent peers from #inTouch; otherwise only a removal does, and there may never be one
@@ -232,7 +232,7 @@ export class Network implements Others {
     }
     heard.sort((a, b) => b.at - a.at)
     for (const { id } of heard.slice(MAX_MEMBERS)) this.#peers.delete(id)
-    // not at each newcomer, where most of them stay
+    // doubled, so that this does not run for each newcomer when most peers stay
     this.#limit = Math.max(FEW, 2 * this.#peers.size)
   }
 
@@ -249,14 +249,14 @@ export interface PeerSettings extends LinkSettings {
   answers: Answerers
   /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
   onPeer: (id: string) => Promise<void>
-  /** Whose turn it is: of all that is asked of this node, on whatever protocol. */
+  /** The same as {@link Network.turns}. */
   turns: FairTurns
   offences: Offences
-  /** There is a connection to a peer. */
+  /** Called when a connection to a peer has opened. */
   onConnected: (id: string) => void
-  /** A stream of the peer's, or to it, was opened. */
+  /** Called when a stream from or to the peer has opened. */
   onStream: (peer: Peer) => void
-  /** A peer has been silent for a second, on a connection to it. @default nobody is told */
+  /** Called when a peer has been silent for a second on a direct connection. @default nobody is told */
   onSilent?: ((peer: Peer) => void) | undefined
 }
 
@@ -265,20 +265,20 @@ export class Peer implements Other {
   readonly peerId: PeerId
   readonly #settings: PeerSettings
   readonly #link: Link
-  /** On which the peer asks this node, the oldest first. */
+  /** The streams on which the peer asks this node, the oldest first. */
   readonly #responders = new Set<Responder>()
   #account: Account | undefined
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
   #heardAt = -Infinity
-  /** When it was last active, or caught up, on a stream of its own that has ended: it counts on being told of removals. */
+  /** When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on being told of removals. */
   #countedAt = -Infinity
-  /** {@link Clock.now} when this node last began to open a stream in vain, or the peer was reached after that. */
+  /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
   #triedAt = -Infinity
-  /** The peer's host refused it then. */
+  /** Whether the peer's host refused that attempt. */
   #wasRefused = false
-  /** Until then it is asked for nothing that may be large; 0 = it may be. */
+  /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
   #largeAgainAt = 0
-  /** Bytes that wait for it on a connection that sends small packets. */
+  /** Bytes that wait for the peer on a connection that sends small packets. */
   #waitingSmall = (): number => 0
 
   constructor (id: string, peerId: PeerId, settings: PeerSettings) {
@@ -301,9 +301,9 @@ export class Peer implements Other {
     })
   }
 
-  // ---- to ask it ----
+  // ---- asking the peer ----
 
-  /** Asks for a value, without a promise on the way. */
+  /** Asks for a value without creating a promise. */
   ask (group: string, key: string, ask: Ask, receiver: Receiver): void {
     const request = new ValueRequest({ peer: this.peerId, group, key, ask, receiver, onLost: this.#askAgain })
     const { open } = this.#link
@@ -311,7 +311,7 @@ export class Peer implements Other {
     else open.ask(request)
   }
 
-  /** As {@link ask}, with a promise. See {@link Other.fetch}. */
+  /** Like {@link ask}, but returns a promise. See {@link Other.fetch}. */
   fetch (group: string, key: string, ask: Ask, { timeout, caller, waits = timeout === undefined ? undefined : 'briefly' }: FetchOptions = {}): Promise<Value | undefined> {
     const cancellation = new Cancellation()
     caller?.whenAborted(reason => { cancellation.abort(reason) })
@@ -322,9 +322,9 @@ export class Peer implements Other {
   }
 
   /**
-   * Asks for anything but a value. What was cut off is asked once more, for the reason that is in requester.ts; all requests may be.
+   * Sends any request but a get. A request whose stream was lost is sent once more (see ValueRequest.reject in requester.ts); every kind may be repeated.
    *
-   * @throws UnsupportedProtocolError when the peer does not understand that, else the error that it failed with there, or the reason why it could not be asked
+   * @throws UnsupportedProtocolError when the peer does not know this request; else the peer's error, or the reason why the peer could not be asked
    */
   call<Q, A> (message: Message<Q, A>, question: Q, { timeout, evenIfGivenUp = message.reachesGivenUp }: CallOptions = {}): Promise<A> {
     const requester = async (): Promise<Requester> => {
@@ -345,7 +345,7 @@ export class Peer implements Other {
     return this.#within(timeout, answer.then(read, onceMore))
   }
 
-  /** Whether it hears another member. Asked on the stream there is, and not again on another one: it may have died with that member. 'unheard' = it does not answer. */
+  /** Asks the peer whether it hears another member. A request on an open stream is not repeated on a new one: the peer may have died with that member. 'unheard' = the peer does not answer. */
   async probe (member: string, timeout: number): Promise<Probed | 'unheard'> {
     const { open } = this.#link
     const asking = open === undefined ? this.call(PROBE, member) : open.call(PROBE, member)
@@ -362,7 +362,7 @@ export class Peer implements Other {
     return this.lease ?? (this.isGone ? 'dead' : 'lost')
   }
 
-  /** @returns why it did not answer; undefined = it did */
+  /** @returns why the peer did not answer; undefined = it did */
   #ping (): Promise<unknown> {
     return this.call(PING, undefined).then(() => undefined, (err: unknown) => err)
   }
@@ -393,18 +393,18 @@ export class Peer implements Other {
     this.#link.requester().then(requester => { requester.ask(request) }, (err: unknown) => { request.reject(err as Error) })
   }
 
-  /** Asks for nothing for so many milliseconds whose question or answer may be large: the network between the two loses it. @param waiting - bytes that wait for the peer meanwhile */
+  /** For `ms` milliseconds, sends no request whose question or answer may be large: the network to the peer would lose it. @param waiting - bytes that wait for the peer meanwhile */
   avoidLarge (ms: number, waiting: () => number): void {
     this.#largeAgainAt = ms === 0 ? 0 : this.#settings.clock.now() + ms
     this.#waitingSmall = waiting
   }
 
-  /** The network between the two loses large packets, as far as is known. */
+  /** The network to the peer loses large packets, as far as is known. */
   get isNarrow (): boolean {
     return this.#largeAgainAt > this.#settings.clock.now()
   }
 
-  /** @throws LargePacketsLostError; PeerUnreachableError while that is being found out */
+  /** @throws LargePacketsLostError; PeerUnreachableError while the test for that is running */
   #checkLarge (): void {
     const left = this.#largeAgainAt - this.#settings.clock.now()
     if (left > LARGE_TEST_TIME) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
@@ -412,7 +412,7 @@ export class Peer implements Other {
     this.#largeAgainAt = 0
   }
 
-  /** @throws LargePacketsLostError when a value of so many bytes would hold up all else */
+  /** @throws LargePacketsLostError when a value of this size would hold up all other traffic to the peer */
   #checkSize (bytes: number): void {
     if (this.#largeAgainAt > 0 && this.isNarrow && this.#waitingSmall() + bytes > MAX_SMALL_BYTES) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
   }
@@ -426,18 +426,18 @@ export class Peer implements Other {
     })
   }
 
-  // ---- what contact there is ----
+  // ---- the state of contact ----
 
-  /** Contact with the peer, while it lasts: copies of its values may be answered from. */
+  /** The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values. */
   get lease (): Lease | undefined {
     const lease = this.#link.open?.provenLease
     return lease?.isRunning(this.#settings.clock.now()) === true ? lease : undefined
   }
 
   /**
-   * Up to when this node has certainly been told of what the peer told everybody; undefined = never, or too
-   * long ago to know. Only while the peer has a stream to us, on which it was asked what we had missed
-   * before, are the answers to our own questions worth anything here: 1. we were apart, and missed a removal;
+   * The time up to which this node has certainly received all that the peer announced; undefined = never, or too
+   * long ago to know. Answers to our own requests count only while the peer has a stream to us, because when that opens we
+   * ask what we have missed. Otherwise: 1. we were apart, and missed a removal;
    * 2. a ping of ours is answered; 3. the peer opens its stream. What we have missed is from before 2.
    */
   get lastContact (): number | undefined {
@@ -446,19 +446,19 @@ export class Peer implements Other {
     return at === -Infinity ? undefined : at
   }
 
-  /** The last attempt to reach the peer was refused by its host, and nothing was heard of it since that was begun. */
+  /** The last attempt to reach the peer was refused by its host, and the peer has not been heard since that attempt began. */
   get isGone (): boolean {
     return this.#wasRefused && this.#triedAt >= (this.lastContact ?? -Infinity)
   }
 
-  /** What comes of an attempt is no news where the peer was reached, or tried again, after that had begun. */
+  /** Records the outcome of an attempt, unless the peer was reached, or tried again, after that attempt began. */
   #tried (since: number, isRefused: boolean): void {
     if (since < this.#triedAt) return
     this.#triedAt = since
     this.#wasRefused = isRefused
   }
 
-  /** It does not answer on a connection of the two, for a second or more. */
+  /** The peer has not answered on a direct connection for a second or more. */
   get isSilent (): boolean {
     return this.#link.isSilent
   }
@@ -474,14 +474,14 @@ export class Peer implements Other {
     return Math.min(this.#link.openSince, oldest?.openedAt ?? Infinity)
   }
 
-  /** {@link Clock.now} until when the peer counts on being told of removals: it may have a lease of this node's, or has just caught up. It may be over. */
+  /** {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has just caught up. May be in the past. */
   get toldUntil (): number {
     let at = this.#countedAt
     for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
     return at + LEASE
   }
 
-  /** When the peer was last active on a stream of its own that is open; −Infinity = never. */
+  /** When the peer was last active on an inbound stream that is still open; −Infinity = never. */
   get #activeAt (): number {
     let at = -Infinity
     for (const { activeAt } of this.#responders) at = Math.max(at, activeAt)
@@ -492,27 +492,27 @@ export class Peer implements Other {
     this.#heardAt = Math.max(this.#heardAt, at)
   }
 
-  // ---- when that ends, or begins ----
+  // ---- ending and resuming contact ----
 
-  /** The peer is connected again, or said to be well: whatever it failed at before, it may be asked. */
+  /** The peer is connected again, or said to be well: it may be asked again, whatever failed before. */
   reached (): void {
     this.#tried(this.#settings.clock.now(), false)
     this.#link.retry()
   }
 
-  /** There is a connection to the peer. */
+  /** Called when a connection to the peer has opened. */
   connected (): void {
     this.#settings.onConnected(this.id)
     this.reached()
     this.#link.goStraight()
   }
 
-  /** The last connection was lost, and the stream to the peer with it. One that is being opened is on a new connection. */
+  /** The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening is on a new connection. */
   disconnected (reason: Error): void {
     if (this.#link.via === undefined) this.#link.open?.close(reason)
   }
 
-  /** Ends the streams in both directions. Each side may open new ones, which begin with what was missed. */
+  /** Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals. */
   endStreams (reason: Error): void {
     this.#link.end(reason)
     this.#endOwn(reason)
@@ -520,10 +520,10 @@ export class Peer implements Other {
 
   /**
    * Ends all contact at once: nothing is answered any more, and for a while nothing asked, unless the peer opens a stream. The connection
-   * stays: a peer that is only slow would have to make a new one, which costs both more than all that it was slow at.
+   * stays: a peer that is only slow would have to make a new one, which costs both sides more than the work that it was slow at.
    *
-   * @param since - {@link Clock.now}: where all streams are newer, nothing ends. 1. A removal cannot be told to a member that is cut off; 2. that one is back, and
-   * both open streams; 3. the time for 1. is up. Where these ended as well, removals that go on would keep a member apart for ever that is merely busy
+   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be told to a member that is cut off; 2. that member is back, and
+   * both open streams; 3. the removal of 1. times out. If the new streams ended as well, a steady flow of removals would keep a merely busy member apart for ever
    */
   avoid (reason: Error, since = Infinity): void {
     if (this.openSince > since) return
@@ -531,18 +531,18 @@ export class Peer implements Other {
     this.#endOwn(reason)
   }
 
-  /** As {@link avoid}, with the connections: the peer is frozen, or gone. */
+  /** Like {@link avoid}, but cuts the connections too: the peer is frozen, or gone. */
   cutOff (reason: Error): void {
     this.avoid(reason)
     this.#settings.dialler.abort(this.peerId, reason)
   }
 
-  /** Ends the leases of this node's that the peer may have: it opens a new stream. */
+  /** Ends the leases that the peer may hold from this node. The peer then opens a new stream. */
   endLeases (reason: Error): void {
     for (const responder of this.#responders) if (responder.activeAt !== -Infinity) responder.close(reason)
   }
 
-  /** The node stops. What is pending is rejected. */
+  /** Called when the node stops. Rejects all pending requests. */
   stop (reason: Error): void {
     this.#link.stop(reason)
     this.#endOwn(reason)
@@ -552,15 +552,15 @@ export class Peer implements Other {
     for (const responder of this.#responders) responder.close(reason)
   }
 
-  // ---- what it asks ----
+  // ---- answering the peer ----
 
-  /** The peer has opened a stream for requests. @param via - the member that it comes through; undefined = it is on a connection to the peer */
+  /** The peer has opened a stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
   accept (stream: Stream, via?: string): void {
     if (!this.grants('streams')) {
       stream.abort(new ProtocolViolationError('it opened too many streams'))
       return
     }
-    // lost while libp2p saw to it: there will be no word of its end
+    // the stream was lost while libp2p set it up, so no close event will come
     if (stream.status !== 'open') return
     const contactBefore = this.lastContact
     this.reached()
@@ -582,12 +582,12 @@ export class Peer implements Other {
     })
     this.#responders.add(responder)
     onStream(this)
-    // the oldest one is the likeliest to be of a connection that is dead, and not known to be
+    // the oldest stream is the likeliest to be on a connection that has died unnoticed
     const [oldest] = this.#responders
     if (this.#responders.size > MAX_PEER_STREAMS) oldest?.close(new ProtocolViolationError(`more than ${MAX_PEER_STREAMS} streams for requests`))
   }
 
-  /** The peer may hold a lease that was renewed on the stream, and counts on being told of removals. */
+  /** Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it, and counts on being told of removals. */
   #ended (responder: Responder, reason: Error, via: string | undefined): void {
     this.#noteEnd(reason, via)
     const { activeAt, caughtUpAt } = responder
@@ -596,7 +596,7 @@ export class Peer implements Other {
     this.#responders.delete(responder)
   }
 
-  // ---- how it behaves ----
+  // ---- limits and offences ----
 
   /** What the peer has under way here, and what it may still ask for. */
   get account (): Account {
@@ -604,12 +604,12 @@ export class Peer implements Other {
     return this.#account
   }
 
-  /** This node has nothing to do with the peer for a while, for what it did. */
+  /** This node refuses the peer for a while, because it broke the rules. */
   get isRefused (): boolean {
     return this.#settings.offences.isRefused(this.id)
   }
 
-  /** Whether it may have one more of these; that it may not is an offence. */
+  /** Spends one unit of a rate. Returns false if the peer is refused or exceeds the rate; exceeding it is an offence. */
   grants (rate: RateName): boolean {
     if (this.isRefused) return false
     try {
@@ -621,31 +621,31 @@ export class Peer implements Other {
     }
   }
 
-  /** It did what no honest peer does. @param what - for the log */
+  /** Counts an offence: the peer did what no honest peer does. @param what - for the log */
   offend (what: string): void {
     this.#settings.offences.note(this.id, what)
   }
 
-  /** Notes an error if the peer is at fault; if it only may be, the log tells of it, and that is all. */
+  /** Counts an error as an offence if the peer is at fault. If the peer only may be, the error is just logged. */
   noteViolation (err: unknown): void {
     if (err instanceof ProtocolViolationError) this.offend(err.message)
     else if (err instanceof UnreadError) this.#settings.offences.remark(this.id, err.message)
   }
 
-  /** What came through another member may be the fault of that one: nothing is held against either. */
+  /** A violation on a relayed stream may be the relay's fault, so it counts against neither member. */
   #noteEnd (reason: Error, via: string | undefined): void {
     if (via === undefined) this.noteViolation(reason)
     else if (reason instanceof ProtocolViolationError) this.#settings.offences.remark(this.id, `${reason.message}, through ${via}`)
   }
 
-  /** The node has stopped: what the peer did, and had under way, is over. */
+  /** Drops the peer's account. Called when the node has stopped. */
   forgive (): void {
     this.#account = undefined
   }
 
-  // ---- when it is forgotten ----
+  // ---- forgetting the peer ----
 
-  /** {@link Clock.now} when it was last heard, where nothing else of it matters any more; undefined = something does. −Infinity = it never was. */
+  /** {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still matters, such as a stream or a lease. */
   get silentSince (): number | undefined {
     if (!this.#link.isIdle || this.#responders.size > 0 || this.toldUntil > this.#settings.clock.now()) return undefined
     if (this.#account?.isIdle === true) this.#account = undefined

@@ -1,5 +1,5 @@
-// A member offers keys to another one that owns them now, over a stream of its own: each message names keys of one
-// group, and is answered, once the other one has come for the values, with what it has by then.
+// A member offers keys to their new owner, over a separate stream. Each message names keys of one
+// group. The new owner fetches the values, and then answers which of the keys it has.
 
 import { pipe } from 'it-pipe'
 import { FEW_KEYS, MAX_OFFER_KEYS, MAX_OFFER_MESSAGE_BYTES, MAX_OFFER_STREAMS, MAX_WAITING_OFFER_BYTES, TAKE_OVER_WINDOW } from '../constants.js'
@@ -12,7 +12,7 @@ import type { Dialler } from './dialler.js'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-/** Keys of a group that are another member's now. */
+/** Keys of one group that another member owns now. */
 export interface Offer { readonly group: string, readonly keys: readonly string[] }
 
 /** For each key whether the member has it now; undefined when it does not have the group. */
@@ -22,7 +22,7 @@ export interface OfferExchangeInit {
   protocol: string
   dialler: Dialler
   registrar: Registrar
-  /** Takes over what a peer offers, as far as it is this node's. Rejects with GroupNotFoundError, or when nothing is taken from that peer. */
+  /** Takes over those offered keys that belong to this node. Rejects with GroupNotFoundError, or when this node takes nothing from that peer. */
   take: (peer: PeerId, offer: Offer) => Promise<boolean[]>
   network: Pick<Network, 'peer' | 'turns'>
   log: Logger
@@ -86,7 +86,7 @@ export class OfferExchange {
     }
   }
 
-  /** One offer after the other; those that have come meanwhile wait, and then the stream does. */
+  /** Handles one offer after the other. Later offers are buffered, and when the buffer is full the stream is paused. */
   async #take (stream: Stream, peer: PeerId, share: Share): Promise<void> {
     const isOpen = (): boolean => stream.status === 'open'
     const takeIn = (offer: Offer): Promise<boolean[]> => this.#takeInTurns(peer, offer, share, isOpen)
@@ -97,7 +97,7 @@ export class OfferExchange {
     )
   }
 
-  /** A few keys at a time, as far as the peer's turn goes. Rejects with the first failure there was. */
+  /** Takes a few keys at a time, in the peer's turns. Rejects with the first failure. */
   async #takeInTurns (peer: PeerId, { group, keys }: Offer, share: Share, isOpen: () => boolean): Promise<boolean[]> {
     const { take, network: { turns } } = this.#init
     const parts: Array<Promise<boolean[]>> = []
@@ -106,7 +106,7 @@ export class OfferExchange {
       turns.wait(share, () => {
         do {
           const part = take(peer, { group, keys: keys.slice(next, next += FEW_KEYS) })
-          // the whole fails with it, once this loop has come to its end
+          // a failed part fails the whole offer, once this loop has ended
           part.catch(() => { isWanted = false })
           parts.push(part)
           turns.charge(FEW_KEYS * KEY_CHARGE)

@@ -15,7 +15,7 @@ export interface Patience { readonly clock: Clock, readonly ms: number }
 export class UnreadError extends ConnectionLostError {}
 
 export interface OutboxInit {
-  /** For large values, of all streams of the node. */
+  /** Room for large values, shared by all streams of the node. */
   room?: Room | undefined
   /** The stream cannot be written to any more. */
   onFailure: (err: Error) => void
@@ -23,7 +23,7 @@ export interface OutboxInit {
   onSent?: () => void
   /** Some of what had to wait was sent. */
   onDrained?: () => void
-  /** Default: without end. */
+  /** Default: no limit. */
   patience?: Patience
 }
 
@@ -38,10 +38,10 @@ export class Outbox {
   #timer: Timer | undefined
   /** Bytes that the stream was given. */
   #given = 0
-  /** Those of them that it had sent when it was last looked, −1 = there was no need, and since when it has been no more. */
+  /** How many of those bytes the stream had sent at the last check (−1 = no check was needed), and since when that number has not grown. */
   #sent = -1
   #sentSince = -Infinity
-  /** Frames since the last time. */
+  /** Frames written since the last flush. */
   #written = 0
   #isScheduled = false
   #isBlocked = false
@@ -54,16 +54,16 @@ export class Outbox {
     this.#onSent = onSent
     this.#onDrained = onDrained
     this.#patience = patience
-    // the stream goes on by itself in a microtask, with what it holds back; ours comes after it
+    // the stream sends its own buffer in a microtask; our frames must come after that
     stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
   }
 
-  /** Bytes that were written and not handed to the transport, but for those of large values: they hold up nobody. */
+  /** Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame. */
   get waiting (): number {
     return this.frames.byteLength + this.#stream.writeBufferLength
   }
 
-  /** How long the other side has read nothing, in milliseconds, as far as it was looked at while something waits for it; 0 = nothing has to wait. */
+  /** Milliseconds since this method first saw that the other side reads nothing of what waits for it; 0 = nothing has to wait. */
   unreadFor (): number {
     if (!this.#isBlocked || this.#patience === undefined) return 0
     const sent = this.#given - this.#stream.writeBufferLength
@@ -82,7 +82,7 @@ export class Outbox {
     else this.#schedule(rightAfter)
   }
 
-  /** As {@link flushSoon}, for a frame that a promise has brought. One load of many keys settles many promises, and their answers leave in one send. */
+  /** Like {@link flushSoon}, for a frame written when a promise has settled. One load of many keys settles many promises, and their answers leave in one send. */
   flushSettled (): void {
     if (!this.#isBlocked) this.#schedule(afterPromises)
   }
@@ -124,7 +124,7 @@ export class Outbox {
     this.frames.close()
   }
 
-  /** 'drain' says that the connection has room again, not that this stream's peer has read anything: so what was sent is looked at. */
+  /** 'drain' says that the connection has room again, not that this stream's peer has read anything: so a timer checks how much was sent. */
   #watch (): void {
     if (this.#patience === undefined || this.#timer !== undefined) return
     const { clock, ms } = this.#patience
@@ -136,7 +136,7 @@ export class Outbox {
     }, ms - this.unreadFor())
   }
 
-  /** Between two parts of a large value others get their turn. */
+  /** Sends the next part of a large value in the next round of the event loop, so that other work gets a turn. */
   #flushLater (): void {
     if (this.#isContinued || this.#isBlocked) return
     this.#isContinued = true
@@ -150,7 +150,7 @@ export class Outbox {
     if (this.#isBlocked && this.#stream.writeBufferLength === 0) {
       this.#isBlocked = false
       this.flush()
-      // how long it had to wait says nothing about the next time
+      // this wait is over, and must not count towards the next one
       if (!this.#isBlocked) this.#sent = -1
     }
     this.#onDrained()

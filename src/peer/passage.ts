@@ -1,11 +1,11 @@
-// Whether what this node and a member send each other arrives. A connection may be dead although the member is well: a firewall has forgotten it, or the
-// network loses packets above some size, each time that they are repeated, and holds up all that comes behind them. That looks the same as a frozen process. So:
+// Finds out whether traffic between this node and a member arrives. A connection may be dead although the member is well: a firewall has forgotten it, or the
+// network loses packets above some size, retransmissions included, which holds up all data behind them. That looks the same as a frozen process. So:
 //
-// 1. A member has been silent for a second: it is asked something small on a new connection. Where it does not answer, but others hear it, a firewall has
-//    come between the two: the connections are ended, and what they ask each other goes through another member. Else the membership decides.
-// 2. It answers, and is still silent on the connections there were: these are ended, and the new one takes their place.
-// 3. It is asked something large, on another connection, which is ended in any case. Where no answer comes, the two ask each other for no values for a while
-//    that others can bring as well, and what has to arrive, as removals, goes in small packets. Then comes 3. again, and each time after twice as long.
+// 1. A member has been silent for a second: this node sends it a small message on a new connection. If that cannot be opened, but others hear the member, a firewall has
+//    come between the two: this node ends the connections, and their requests go through another member. Otherwise the membership decides.
+// 2. The member answers, but is still silent on the old connections: this node ends those, and the new one takes their place.
+// 3. This node sends a large message on a further connection, which it then ends. If no answer comes, the two stop asking each other for values
+//    that others can supply, for a while. What has to arrive, such as removals, goes in small packets. Then step 3 is repeated, each time after twice as long.
 
 import { LARGE_TEST_TIME } from '../constants.js'
 import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
@@ -21,13 +21,13 @@ import type { Registrar } from '@libp2p/interface-internal'
 import type { TypedEventTarget } from 'main-event'
 
 export interface PassageInit {
-  /** Of its name. A member sends back each message that comes; in one of four bytes are the milliseconds for which it is to ask the other one for nothing large. */
+  /** The name of the test protocol. A member echoes each message. A message of four bytes holds the milliseconds for which it must ask the sender for nothing large. */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
   registrar: Pick<Registrar, 'handle' | 'unhandle'>
   events: Pick<TypedEventTarget<Libp2pEvents>, 'addEventListener' | 'removeEventListener'>
   network: Pick<Network, 'peer' | 'reach'>
-  /** Large messages between this node and a member are lost. Told after each test. */
+  /** Called after each test that finds that large messages between this node and a member are lost. */
   onLargeLost: (id: string) => void
   clock: Clock
   log: Logger
@@ -38,12 +38,12 @@ const GRACE = 250
 /** Milliseconds for a new connection, and for an answer on it. */
 const PATIENCE = (LARGE_TEST_TIME - GRACE) / 2
 const SMALL = new Uint8Array(1)
-/** Fills a packet of the largest there are, of 9,000 bytes. */
+/** Fills even the largest packets, which have 9,000 bytes. */
 const LARGE = new Uint8Array(16 * 1024)
 /** Milliseconds until large messages are tried again: at first, and at the most. */
 const FIRST_PAUSE = 30_000
 const MAX_PAUSE = 10 * 60_000
-/** Silent members that are looked after at a time. Where all are, it is this node, or its network. */
+/** How many silent members are tested at a time. If all are silent, the fault is with this node or its network. */
 const MAX_LOOKING = 2
 const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 const STREAMS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
@@ -74,7 +74,7 @@ export class Passage {
     await this.#init.registrar.unhandle(this.#init.protocol)
   }
 
-  /** A member does not answer, on a connection of the two. */
+  /** Finds out why a member does not answer on a direct connection. */
   async look (peer: Peer): Promise<void> {
     if (!this.#isStarted || this.#looking.has(peer.id) || this.#looking.size >= MAX_LOOKING) return
     this.#looking.add(peer.id)
@@ -119,7 +119,7 @@ export class Passage {
     const outcome = await this.#ask(own, LARGE)
     hangUp(own, new ConnectionLostError('it was for a test'))
     const before = this.#pauses.get(peer.id)
-    // members of released versions cannot be asked: there it counts that it has happened again
+    // members of released versions cannot be tested: for them, a repeated failure counts as loss
     const isLost = outcome === 'silent' || (outcome === 'unknown' && before !== undefined)
     const next = Math.min(MAX_PAUSE, before === undefined ? FIRST_PAUSE : 2 * before)
     if (outcome === 'answers') this.#pauses.delete(peer.id)
@@ -142,7 +142,7 @@ export class Passage {
     }
   }
 
-  /** Both ends do: each would find out for itself otherwise, and its callers would wait for that. */
+  /** Makes both ends avoid large messages. Otherwise the peer would have to find out for itself, and its callers would wait for that. */
   async #avoidLarge (peer: Peer, connection: Connection, ms: number): Promise<void> {
     this.#avoid(peer, ms)
     const message = new Uint8Array(4)

@@ -1,7 +1,7 @@
-// Streams to members that this node cannot reach, through one that reaches both. At either end such a stream is as any other one for requests: contact, leases and
+// Streams to members that this node cannot reach, through one that reaches both. At either end such a stream is like any other stream for requests: contact, leases and
 // removals are between the two ends, and to them the member in the middle is a part of the network.
 //
-//   asker ── to ──► middle ── from ──► member: "", and takes the stream      middle: "" ──► asker      from now on the middle hands on what comes
+//   asker ── to ──► middle ── from ──► member: "", and takes the stream      middle: "" ──► asker      from now on the middle forwards all bytes
 
 import { rightAfter, within } from '../clock.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../errors.js'
@@ -13,11 +13,11 @@ import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
 export interface RelayInit {
-  /** The version in its name says which requests the two ends speak on such a stream. */
+  /** The version in the protocol's name says which requests the two ends speak on such a stream. */
   protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isConnected'>
   registrar: Pick<Registrar, 'handle' | 'unhandle'>
-  /** Whether a peer may have one more stream led on, or brought to this node. */
+  /** Whether a peer may open one more relayed stream, through this node or to it. */
   mayPass: (peer: PeerId) => boolean
   /** Whether this node talks to a peer that comes through another one. */
   isWelcome: (id: string) => boolean
@@ -27,9 +27,9 @@ export interface RelayInit {
   log: Logger
 }
 
-/** Milliseconds until a member has to have opened a stream to another one. They are connected. */
+/** Milliseconds allowed for each step of opening a relayed stream. The members are already connected. */
 const OPENED_WITHIN = 2_000
-/** Streams of one peer that are led on, or come through it: one in each direction for each two members that cannot reach each other. */
+/** Limit for the relayed streams of one peer, as an end or as the middle. Each pair of members that cannot reach each other needs one per direction. */
 const MAX_STREAMS = 1_000
 const FIRST_WORDS = ['to', 'from'] as const
 
@@ -49,7 +49,7 @@ export class Relay {
     await this.#init.registrar.unhandle(this.#init.protocol)
   }
 
-  /** A stream for requests to `peer` through another member. Rejects when that does not reach it, or does not know how to lead streams on. */
+  /** Opens a stream for requests to `peer` through the member `via`. Rejects when `via` does not reach the peer, or cannot relay. */
   open (via: PeerId, peer: string): Promise<Stream> {
     return this.#open(via, `to ${peer}`)
   }
@@ -85,7 +85,7 @@ export class Relay {
     }
   }
 
-  /** In the middle. Who is not connected to this node is not looked for: another member may be. */
+  /** Relays a stream as the member in the middle. Does not dial `to`: another member may already be connected to it. */
   async #leadOn (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
     const { dialler } = this.#init
     let next: Stream
@@ -114,7 +114,7 @@ export class Relay {
   }
 }
 
-/** Hands on what comes, no faster than it is taken. */
+/** Forwards bytes, no faster than the other side takes them. */
 function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
   let isFull = false
   const pressure = new BackPressure(from, () => isFull, end)
@@ -126,7 +126,7 @@ function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
       end(err as Error)
     }
   })
-  // the stream goes on by itself in a microtask, with what it holds back
+  // the stream first sends its own buffer, in a microtask
   to.addEventListener('drain', () => {
     rightAfter(() => {
       isFull = false
@@ -136,7 +136,7 @@ function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
   for (const event of ['remoteCloseWrite', 'close'] as const) from.addEventListener(event, () => { end(new ConnectionLostError('the other end has closed the stream')) })
 }
 
-// Before a stream is led on, each side says one short text and waits for the answer: its length in a byte, then its bytes.
+// Before a stream is relayed, each side says one short text and waits for the answer: its length in a byte, then its bytes.
 
 const MAX_TEXT_BYTES = 255
 
@@ -158,7 +158,7 @@ function readText (stream: Stream): Promise<string> {
   }
   stream.addEventListener('message', onMessage)
   for (const event of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(event, () => { reject(new ConnectionLostError('the stream was closed')) })
-  // it may be lost before anybody waits for this
+  // the stream may be lost before anybody awaits this promise
   promise.catch(() => {})
   return promise
 }

@@ -32,17 +32,17 @@ export interface RequesterInit {
   /** How long the peer may stay silent with a request open. */
   timeout: number
   observer?: Observer | undefined
-  /** Of the node; absent = its own. */
+  /** The node's room for large values; absent = the stream has its own. */
   rooms?: Rooms | undefined
   /** The stream is of no use any more; everything pending was rejected. */
   onClose: (err: Error) => void
-  /** The peer does not answer, for a second or so. @default nobody looks */
+  /** Called when the peer has not answered for about a second. @default silence is not checked */
   onSilence?: (() => void) | undefined
 }
 
 /**
- * Half of what is usually open is sent once it is written, and not held for the rest of the tick: so the peer works on
- * one half while this process works on the other, instead of taking turns. 16 to 256 loops with one request open each get twice as much for it. Fewer than this are not worth a write of their own.
+ * Once half the usual number of open requests is written, they are sent without waiting for the end of the tick. So the peer works on
+ * one half while this process works on the other, instead of taking turns. 16 to 256 loops with one request open each get twice the throughput this way. A half smaller than this is not worth a write of its own.
  */
 const MIN_HALF = 8
 
@@ -58,7 +58,7 @@ export class Requester {
   readonly #contact: Contact
   /** Includes requests whose caller has left: their ids are taken until the answer comes. */
   readonly #open = new Numbered<OpenRequest>()
-  /** The most that were open when something came in, since the last look at the peer. */
+  /** The most requests that were open when data arrived, since the last check of SilenceWatch. */
   #usual = 0
   #lastPing: OpenRequest | undefined
   #closedWith: Error | undefined
@@ -74,7 +74,7 @@ export class Requester {
     this.#contact = new Contact(peer, timeout)
     this.#outbox = new Outbox(stream, { room: rooms?.outgoing, onFailure: err => { this.close(err) } })
     const open = (): number => this.#open.size
-    // its rejection is that of the stream, which the others are told as well
+    // a ping fails when the stream does, and the other requests get the same error
     const ping = (): void => { this.call(PING, undefined).catch(() => {}) }
     this.#watch = new SilenceWatch({
       clock,
@@ -115,7 +115,7 @@ export class Requester {
     return this.#open.size
   }
 
-  /** The peer does not answer, for a second or more. */
+  /** The peer has not answered for a second or more. */
   get isSilent (): boolean {
     return this.#silence?.isOn === true
   }
@@ -130,12 +130,12 @@ export class Requester {
     return this.#contact.provenLease
   }
 
-  /** {@link Clock.now} when the newest request was sent that has been answered. */
+  /** {@link Clock.now} when the newest answered request was sent. */
   get contactAt (): number | undefined {
     return this.#contact.provenAt
   }
 
-  /** Asks for a value. When its receiver aborts, it fails with the reason, and the peer is told that nobody waits. */
+  /** Asks for a value. When the receiver aborts, the request fails with that reason, and the peer is told that nobody waits. */
   ask (request: ValueRequest): void {
     if (this.#isInVain(request)) {
       request.reject(silent(request.peer.toString()))
@@ -148,7 +148,7 @@ export class Requester {
       else leftWith = reason
     })
     if (leftWith !== undefined) {
-      // it left before it asked
+      // the receiver aborted before the request was sent
       request.leave(leftWith)
       request.reject(leftWith)
       return
@@ -157,13 +157,13 @@ export class Requester {
     this.#send(request, MAX_PENDING_REQUESTS)
   }
 
-  /** Whether whoever asks had better go elsewhere. */
+  /** Whether the peer has been silent for longer than this request waits, so that its caller should go elsewhere. */
   #isInVain (request: Pick<OpenRequest, 'waits'>): boolean {
     const silence = this.#silence
     return silence?.isOn === true && (request.waits === 'briefly' || (request.waits === 'long' && silence.isLong))
   }
 
-  /** Asks for anything else. @throws UnsupportedProtocolError when the peer does not understand that */
+  /** Sends any request but a GET. @throws UnsupportedProtocolError when the peer does not know this request */
   call<Q, A> (message: Message<Q, A>, question: Q): Promise<OrFailure<A>> {
     let known: typeof message | undefined = message
     while (known !== undefined && known.minor > this.minor) known = known.instead as typeof message | undefined
@@ -185,7 +185,7 @@ export class Requester {
     this.#reader.close()
     this.#outbox.close()
     this.#stream.abort(err)
-    // before the rejections below: their callers ask again, and are to find another stream
+    // before the rejections below: their callers ask again, and must not find this stream
     this.#onClose(err)
     const open = this.#open.all()
     this.#open.clear()
@@ -195,7 +195,7 @@ export class Requester {
   /**
    * Sends a request. Rejects it where that fails.
    *
-   * @param max - requests that may be open; undefined = it is not subject to any limit
+   * @param max - how many requests may be open; undefined = no limit applies, not even that on waiting bytes
    */
   #send (request: OpenRequest, max?: number): void {
     const now = this.#clock.now()
@@ -251,7 +251,7 @@ export class Requester {
     if (request === undefined) throw new ProtocolViolationError(`an answer to request ${id}, which is not open`)
     this.#contact.prove(request.sentAt)
     this.#observer?.answered(request.kind, typeOf(frame) === FrameType.failed, this.#clock.now() - request.sentAt)
-    // while it is open, so that a frame that is no answer to it rejects it
+    // settle before deleting: if the frame is not a valid answer, close() must still find the request and reject it
     request.settle(frame, this.#contact.lease)
     this.#open.delete(request)
   }
@@ -265,7 +265,7 @@ function lostTouch (count: number): ConnectionLostError {
   return new ConnectionLostError(`lost touch with the peer for ${LEASE} ms with ${count} requests open`)
 }
 
-// A GET, from the request to what it brings: without a promise, since every get of another member's key passes here.
+// A GET, from request to answer. It uses no promise, since every get of another member's key passes here.
 
 const NOBODY: Receiver = { answered: () => {}, failed: () => {}, whenAborted: () => {} }
 
@@ -275,7 +275,7 @@ export interface ValueRequestInit {
   key: string
   ask: Ask
   receiver: Receiver
-  /** Its stream was lost, for the first time: it may be sent once more. */
+  /** Called the first time that the request loses its stream: it may be sent once more. */
   onLost: (request: ValueRequest, err: ConnectionLostError) => void
 }
 
@@ -288,7 +288,7 @@ export class ValueRequest implements OpenRequest {
   readonly #key: string
   readonly #ask: Ask
   readonly #onLost: (request: ValueRequest, err: ConnectionLostError) => void
-  /** Where requests are traced. */
+  /** Set only while requests are traced. */
   readonly #trace: RpcTrace | undefined
   #wasLost = false
   #isAnswered = false
@@ -373,14 +373,14 @@ export interface OpenRequest {
   readonly isOneOfMany?: boolean
   /** See {@link Receiver.waits}. */
   readonly waits?: Receiver['waits']
-  /** On its stream; given to it when it is sent. */
+  /** Identifies the request on its stream. Assigned when the request is sent. */
   id: number
   /** {@link Clock.now} when it was written; it may have left later. */
   sentAt: number
-  /** Writes it, or throws, having written nothing. */
+  /** Writes the request, or throws, having written nothing. */
   write (frames: FrameWriter): void
   /**
-   * @param lease - under which the answer may be kept
+   * @param lease - the lease under which the answer may be kept
    * @throws ProtocolViolationError when the frame is no answer to this request
    */
   settle (frame: Buffer, lease: Lease): void
@@ -431,7 +431,7 @@ class Call<Q, A> implements OpenRequest {
   }
 }
 
-/** What a request failed with, if a frame says that. */
+/** The failure that a frame reports, if any. */
 function failureIn (frame: Buffer): RemoteFailure | undefined {
   if (typeOf(frame) !== FrameType.failed) return undefined
   const { status, message, details } = readFailure(frame)
@@ -454,14 +454,14 @@ function expectType (frame: Buffer, expected: number): void {
   if (typeOf(frame) !== expected) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where an answer of type ${expected} belongs`)
 }
 
-// Things under numbers that count up, in an array that is used again and again. Not a Map, for the reason that is in
+// Stores objects under increasing ids, in an array that is reused. Not a Map, for the reason given in
 // tables/slots.ts: with some hundred requests under way, a Map of them kept 800 bytes for each get until the next full collection,
 // and a quarter of the time went into copying them.
 
 const FIRST_SIZE = 64
 
 export class Numbered<T extends { id: number }> {
-  /** By the last bits of the number; of a power of two of places, at most half are taken. */
+  /** Indexed by the low bits of the id. The length is a power of two, and at most half of the places are taken. */
   #places = new Array<T | undefined>(FIRST_SIZE).fill(undefined)
   #size = 0
   #last = 0
@@ -479,7 +479,7 @@ export class Numbered<T extends { id: number }> {
     thing.id = this.#last
   }
 
-  /** Takes in what was numbered last. */
+  /** Stores the thing that was numbered last. */
   add (thing: T): void {
     this.#places[thing.id & (this.#places.length - 1)] = thing
     if (++this.#size * 2 > this.#places.length) this.#grow()
@@ -496,7 +496,7 @@ export class Numbered<T extends { id: number }> {
     this.#size--
   }
 
-  /** All, as they are now. */
+  /** Returns a snapshot of all things. */
   all (): T[] {
     return this.#places.filter(thing => thing !== undefined)
   }

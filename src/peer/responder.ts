@@ -28,20 +28,20 @@ export interface ResponderInit {
   stream: Stream
   /** The peer id of the other end. */
   peer: string
-  /** What it has under way on all its streams. */
+  /** What the peer has under way on all its streams. */
   account: Account
   answers: Answerers
   clock: Clock
-  /** GETs wait until it resolves, and all else does not, but see {@link Message.early}; when it rejects the stream is aborted. Absent = at once. */
+  /** GETs wait until this resolves; other requests do not, but see {@link Message.early}. When it rejects the stream is aborted. Absent = ready at once. */
   ready?: Promise<void>
   /** {@link Clock.now} when this node was last in touch with the peer, before the stream; absent = it never was. */
   contactBefore?: number | undefined
-  /** Of the node; absent = its own. */
+  /** The node's room for large values; absent = the stream has its own. */
   rooms?: Rooms | undefined
   turns?: FairTurns | undefined
-  /** Whether a value of so many bytes can be brought to the peer. @throws when it cannot @default it can */
+  /** Checks that a value of this size can be sent to the peer. @throws when it cannot @default every size can */
   checkSize?: ((bytes: number) => void) | undefined
-  /** @param reason - why it has ended; a ProtocolViolationError when the peer is at fault */
+  /** @param reason - why the stream has ended; a ProtocolViolationError when the peer is at fault */
   onClose: (reason: Error) => void
 }
 
@@ -64,7 +64,7 @@ export class Responder {
   readonly #gets: ServedGets
   readonly #turns: FairTurns
   #ready: Promise<void> | undefined
-  /** Of the GET that comes next. */
+  /** The trace context for the next GET. */
   #trace: ReturnType<typeof readTrace> | undefined
   readonly #contactBefore: number | undefined
   #activeAt = -Infinity
@@ -123,15 +123,15 @@ export class Responder {
   }
 
   /**
-   * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. What comes after that it
-   * counts on being told: 1. it was frozen, and given up here; 2. it asks what it missed, and answers from memory again;
+   * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. The peer counts on being told of
+   * all later removals: 1. it was frozen, and given up here; 2. it asks what it missed, and answers from memory again;
    * 3. something is removed before it is a member again.
    */
   get caughtUpAt (): number {
     return this.#caughtUpAt
   }
 
-  /** Nobody hears an answer any more. */
+  /** The stream is closed: no answer reaches the peer any more. */
   get isClosed (): boolean {
     return this.#isClosed
   }
@@ -154,7 +154,7 @@ export class Responder {
   }
 
   /**
-   * Milliseconds without contact, as the peer says, or as this end has measured, where the stream was opened after them. 1. A machine is suspended, its clocks
+   * Milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that is larger. 1. A machine is suspended, its clocks
    * with it; 2. others give it up, and remove what it has; 3. it wakes, and takes an hour for a moment.
    */
   #apartFor (elapsed: number): number {
@@ -203,9 +203,9 @@ export class Responder {
   }
 }
 
-// What becomes of the requests of one stream: their answers, at once or later, and refusals where there is no room.
+// Writes the replies to one stream's requests: answers, at once or later, and refusals when there is no room.
 
-/** A request that is refused counts for one more for each so many bytes: what it took to read them. MAX_SERVED_BYTES may be asked for anew. */
+/** A refused request counts once, and once more per this many bytes, for the cost of reading them. A peer may send MAX_SERVED_BYTES once more without offending. */
 const REFUSED_BYTES = 4_096
 
 export class Replies {
@@ -215,7 +215,7 @@ export class Replies {
   readonly #checkSize: (bytes: number) => void
   #isClosed = false
 
-  /** @param account - what the peer has under way on all its streams @param minor - what it understands */
+  /** @param account - what the peer has under way on all its streams @param minor - the protocol version that the peer understands */
   constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, account: Pick<Account, 'spend' | 'checkLong'>, minor: Minor, checkSize = (_bytes: number): void => {}) {
     this.#checkSize = checkSize
     this.#minor = minor
@@ -228,7 +228,7 @@ export class Replies {
     this.#isClosed = true
   }
 
-  /** @param lane - undefined = it is not counted @param write - what came of it; may throw, having written nothing */
+  /** @param lane - undefined = the request is not counted @param write - writes the result; may throw, having written nothing */
   answer<T> (lane: Lane | undefined, id: number, bytes: number, work: () => T | Promise<T>, write: (result: T) => void): void {
     if (lane !== undefined && this.refuseIfFull(lane, id, bytes)) return
     try {
@@ -240,7 +240,7 @@ export class Replies {
     }
   }
 
-  /** @param onAnswered - the answer was written, and the stream is still open */
+  /** @param onAnswered - called after the answer was written, if the stream is still open */
   answerLater<T> (lane: Lane | undefined, id: number, bytes: number, result: Promise<T>, write: (result: T) => void, onAnswered?: () => void): void {
     lane?.enter(bytes)
     void result.then(value => { if (!this.#isClosed) write(value) }).catch((err: unknown) => { this.fail(id, err) }).then(() => {
@@ -251,7 +251,7 @@ export class Replies {
     })
   }
 
-  /** Whether there is no room for a request. @throws ProtocolViolationError when there were too many of these */
+  /** Refuses a request if the lane is full. @returns whether it did @throws ProtocolViolationError after too many refusals */
   refuseIfFull (lane: Lane, id: number, bytes: number): boolean {
     const refusal = lane.refusal(bytes)
     if (refusal === undefined) return false
@@ -294,7 +294,7 @@ export interface ServedGetsInit {
   ready: Promise<void> | undefined
 }
 
-/** What is asked of several keys alike. */
+/** The part of a GET that all its keys share. */
 export interface SharedQuestion { readonly ask: Ask, readonly group: string, readonly trace: Carrier | undefined }
 
 /** The GETs of one stream: what is in memory is answered without a promise, the rest when it is there, unless nobody wants it any more. */
@@ -310,18 +310,18 @@ export class ServedGets {
   constructor (init: ServedGetsInit) {
     this.#init = init
     this.#isReady = init.ready === undefined
-    // what a rejection means is the stream's affair: it is closed by then
+    // the Responder handles a rejection, and closes the stream
     init.ready?.then(() => { this.#beReady() }, () => { this.#beReady() })
   }
 
-  /** Work goes on for a moment: a peer whose stream was lost asks again on a new one, and joins it. If it does not, nobody waits any more. */
+  /** Lets loads go on for ORPHANED_FOR: a peer whose stream was lost asks again on a new one, and joins them. Then the old callers are aborted. */
   close (reason: Error): void {
     this.#isClosed = true
     abortLater([...this.#callers.values()], reason, this.#init.clock)
     this.#callers.clear()
   }
 
-  /** Answers for one key after the other. @param id - of the first @returns what is left when the turn is over */
+  /** Answers for one key after the other. @param id - the request id of the first key @returns the work that is left when the turn is over */
   answer (id: number, keys: readonly string[], question: SharedQuestion): Rest | undefined {
     const { turns } = this.#init
     let next = 0
@@ -335,13 +335,13 @@ export class ServedGets {
     return goOn() ? goOn : undefined
   }
 
-  /** Where there is nothing to cancel any more, the answer crossed the frame that does on its way. */
+  /** Cancels a GET. If there is nothing left to cancel, the answer and the CANCEL frame crossed on the way. */
   cancel (id: number): void {
     const { outbox, replies } = this.#init
-    // made only where it is needed: an error costs a hundred times as much as the frame, of which a peer may send thousands
+    // created only when needed: an error costs a hundred times as much as the frame, of which a peer may send thousands
     const reason = (): Error => new AbortError('nobody waits for the value any more')
     this.#callers.get(id)?.abort(reason())
-    // for its id is taken until it is answered
+    // a dropped answer needs a failure in its place: the peer keeps the id taken until it gets a reply
     if (outbox.frames.drop(id)) replies.fail(id, reason())
   }
 
@@ -375,7 +375,7 @@ export class ServedGets {
     return toKeep(this.#ask(key, question, caller))
   }
 
-  /** Thousands may have come meanwhile: they have turns, as if they came now. */
+  /** Releases the GETs that waited. There may be thousands, so they run in the peer's turns, as if they came now. */
   #beReady (): void {
     const { turns, account } = this.#init
     this.#isReady = true
@@ -393,12 +393,12 @@ export class ServedGets {
   }
 }
 
-/** A peer that asked for a key, and may say that it does not want it any more. As {@link Cancellation}, but costs next to nothing unless somebody wants to know: what is in memory is answered at once. */
+/** A peer that asked for a key, and may say that it does not want it any more. Like {@link Cancellation}, but costs next to nothing until somebody listens: what is in memory is answered at once. */
 export class Caller implements Abortable {
   #cancellation: Cancellation | undefined
   #reason: Error | undefined
 
-  /** Why it left; undefined while it waits. */
+  /** Why the peer stopped waiting; undefined while it waits. */
   get reason (): Error | undefined {
     return this.#reason
   }
@@ -420,7 +420,7 @@ export class Caller implements Abortable {
 /** Milliseconds that work goes on for a peer whose stream was lost. */
 const ORPHANED_FOR = 2_000
 
-/** So many at a time: each ends a load, and there may be thousands. */
+/** Callers aborted per round of the event loop: each abort ends a load, and there may be thousands. */
 const ABORTED_AT_ONCE = 128
 
 function abortLater (callers: readonly Caller[], reason: Error, clock: Clock): void {
@@ -450,9 +450,9 @@ export type Handler<Question, Answer> = (peer: string, question: Question, strea
 export interface Answerer<Question, Answer> { readonly message: Message<Question, Answer>, readonly handle: Handler<Question, Answer> }
 
 /**
- * Gets what a group has for another member.
+ * Returns the handler that serves other members' GETs from this node's groups.
  *
- * @param denied - groups that members said they have not @param onAsked - one of them asks for a value of such a group after all
+ * @param denied - by member, the groups that it said it lacks @param onAsked - called when a member asks for a value of such a group after all
  * @throws GroupNotFoundError
  */
 export function servedBy (groups: ReadonlyMap<string, { serve (key: string, ask: Ask, caller: Abortable, asker: string): ServedValue }>, denied: ReadonlyMap<string, ReadonlySet<string>>, onAsked: (member: string, group: string) => void): GetHandler {
@@ -482,7 +482,7 @@ export class Answerers {
     return this
   }
 
-  /** Who answers a frame of a type on a stream of protocol 1.`minor`; undefined = it is no request there. */
+  /** The answerer for a frame type on a stream of protocol 1.`minor`; undefined = that protocol has no such request. */
   to (type: number, minor: Minor): Answerer<unknown, unknown> | undefined {
     const answerer = this.#byType.get(type)
     return answerer === undefined || answerer.message.minor > minor ? undefined : answerer

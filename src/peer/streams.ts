@@ -1,4 +1,4 @@
-// Conversations on a stream of their own: messages behind their lengths, with an end. A reader that takes its time with each message is not flooded: when
+// Helpers for conversations on a stream of their own: length-prefixed messages, until one side closes. A reader that takes its time with each message is not flooded: when
 // more has come than it may hold, the stream is not read until it has caught up. (libp2p's own reader of messages holds whatever comes.)
 
 import * as lp from 'it-length-prefixed'
@@ -8,9 +8,9 @@ import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 export interface MessagesInit {
-  /** Of one message. */
+  /** Limit for the bytes of one message. */
   maxDataLength: number
-  /** Of all that has come and was not taken. A little more comes before the other side knows. */
+  /** Limit for the bytes that have arrived and are not read yet. A little more arrives before the other side notices the pause. */
   maxWaiting: number
 }
 
@@ -19,7 +19,7 @@ export function messagesOf (stream: Stream, { maxDataLength, maxWaiting }: Messa
   return lp.decode(chunksOf(stream, maxWaiting), { maxDataLength })
 }
 
-/** Listens from now on, and not from when it is first asked. */
+/** Starts listening at once, not at the first `next()`. */
 function chunksOf (stream: Stream, maxWaiting: number): AsyncGenerator<Uint8Array | Uint8ArrayList> {
   const waiting: Array<Uint8Array | Uint8ArrayList> = []
   let bytes = 0
@@ -63,7 +63,7 @@ export function sendMessage (stream: Stream, message: Uint8Array): Promise<void>
   return sendBytes(stream, lp.encode.single(message))
 }
 
-/** As {@link sendMessage}, of messages that are behind their lengths already. */
+/** Like {@link sendMessage}, for messages that already have their length prefix. */
 export async function sendBytes (stream: Stream, bytes: Uint8Array | Uint8ArrayList): Promise<void> {
   if (stream.send(bytes)) return
   const drained = Promise.withResolvers<void>()
@@ -74,7 +74,7 @@ export async function sendBytes (stream: Stream, bytes: Uint8Array | Uint8ArrayL
   stream.removeEventListener('close', onClose)
 }
 
-/** Where a pipe of messages ends: all go out, and then this end is closed. */
+/** The sink of a pipe: sends all messages, and then closes this end. */
 export function sendTo (stream: Stream): (messages: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => Promise<void> {
   return async messages => {
     for await (const message of messages) await sendMessage(stream, message)

@@ -1,4 +1,4 @@
-// The ways to a peer: a connection of the two, or a third member that reaches both.
+// Opens a stream to a peer: on a direct connection, or through a third member that reaches both.
 
 import { within } from '../clock.js'
 import { messageOf } from '../errors.js'
@@ -16,21 +16,21 @@ export interface WaysInit {
   protocols: string[]
   dialler: Pick<Dialler, 'openStream'> & Partial<Pick<Dialler, 'isCrowded'>>
   reach: Pick<Reach, 'way' | 'hearers' | 'noteApart'>
-  /** Undefined = this node goes round nobody. */
+  /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
   peerId: (id: string) => PeerId
   clock: Clock
   log: Logger
 }
 
-/** A stream for requests. @param via - the member that it leads through; undefined = it is on a connection to the peer */
+/** A stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
 export interface Way { readonly stream: Stream, readonly via?: string | undefined }
 
-/** Milliseconds after which another way is looked for as well. A handshake takes less, unless both are busy. */
+/** Milliseconds after which this node also looks for a relay. A handshake takes less, unless both sides are busy. */
 const PATIENCE = 500
-/** Of other ways that are looked for only because it takes long: where many members start on one machine, it takes long to all of them. */
+/** How many searches for a relay may run at once only because a dial is slow: when many members start on one machine, all dials are slow. */
 const MAX_LOOKING = 2
-/** Names of errors of a peer that was reached, or is not to be. */
+/** Names of errors that no relay helps with: the peer was reached, or is not meant to be. */
 const FINAL = new Set(['UnsupportedProtocolError', 'HandshakeRefusedError', 'PeerUnreachableError', 'NotStartedError', 'TooLateError'])
 
 export class Ways {
@@ -42,16 +42,16 @@ export class Ways {
   }
 
   /**
-   * Opens a stream by the way that leads there first. An error says that the peer's host refuses only if no other member hears the peer.
+   * Opens a stream directly or through a relay, whichever succeeds first. An error says that the peer's host refuses only if no other member hears the peer.
    *
-   * @param onDirect - a connection to the peer turns out to work after all, which is better than the way that was taken
+   * @param onDirect - called when a relay was taken, and the direct connection, which is better, turns out to work after all
    */
   async open (peer: PeerId, timeout: number, onDirect: () => void): Promise<Way> {
     const { dialler, protocols, reach, clock } = this.#init
     const id = peer.toString()
     const search = { isOver: false }
     const wantedUntil = clock.now() + 2 * timeout
-    // 1. the dial waits for its turn; 2. one stream after the other is given up, or led round; 3. all of them open at once, and the peer refuses this node for that
+    // 1. the dial waits for its turn; 2. one stream after the other is given up, or relayed; 3. all of them open at once, and the peer refuses this node for that
     const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Way => ({ stream }))
     const outcome = direct.then(() => 'open' as const, (err: unknown) => FINAL.has((err as Error).name) ? 'final' as const : 'failed' as const)
@@ -59,7 +59,7 @@ export class Ways {
     const wait = (): Promise<Awaited<typeof outcome> | 'late'> => within(clock, PATIENCE, outcome, () => 'late' as const)
     let soon = isKnown ? 'late' : await wait()
     const isSlow = soon === 'late' && !isKnown
-    // a crowded process waits on: its search for another way would ask all members, and have each of them dial
+    // a crowded process keeps waiting: its search for a relay would ask all members, and have each of them dial
     if (isSlow) while (soon === 'late' && dialler.isCrowded === true) soon = await wait()
     if (soon === 'open' || soon === 'final') return direct
     const look = (): Promise<Way> => this.#goRound(id, search)
@@ -72,12 +72,12 @@ export class Ways {
     } catch (err) {
       const [failure, noWay] = (err as AggregateError).errors as [unknown, NoWayError]
       if (!isRefusal(failure) || noWay.hearsay === 'silent') throw failure
-      // the cause would say that it is gone
+      // no `cause`: a refusal in it would make the peer count as gone
       throw new Error(`${messageOf(failure)}, but ${noWay.message}`)
     }
   }
 
-  /** What becomes of the way that was not taken. */
+  /** Aborts the stream of the slower way, and reports whether the direct connection works. */
   #settle (id: string, { via }: Way, { direct, round }: { direct: Promise<Way>, round: Promise<Way> }, onDirect: () => void): void {
     const { reach } = this.#init
     if (via === undefined) round.then(({ stream }) => { stream.abort(new Error('there is a shorter way')) }, () => {})
@@ -92,7 +92,7 @@ export class Ways {
     }
   }
 
-  /** Through the first member that reaches the peer, and leads streams on. @throws NoWayError */
+  /** Opens a stream through the first member that reaches the peer and relays streams. @throws NoWayError */
   async #goRound (id: string, search: { readonly isOver: boolean }): Promise<Way> {
     const { reach, relay, peerId, log } = this.#init
     const hearers = reach.hearers(id)
