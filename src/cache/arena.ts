@@ -1,5 +1,5 @@
-// Memory for encoded values, and for their keys, that is used again and again. A buffer for each value would cost some 300 bytes
-// of headers, and what is evicted would wait for the garbage collector, which lets old garbage grow to
+// Reusable memory for encoded values and their keys. A buffer for each value would cost some 300 bytes
+// of headers, and evicted values would wait for the garbage collector, which lets old garbage grow to
 // several times what is alive: 64 MiB of values were seen to take 240 MiB of the process.
 
 import { Widener } from '../tables/columns.js'
@@ -8,24 +8,24 @@ import type { Keys } from '../tables/slots.js'
 
 /** Short values share blocks of this size, each block for slots of one size. */
 const BLOCK_BYTES = 64 * 1024
-/** Longer ones have buffers of their own: of a block they would waste too much. */
+/** Longer values get their own buffers: they would waste too much of a block. */
 export const MAX_PACKED_BYTES = BLOCK_BYTES / 4
-/** Each slot begins at a multiple of this, and has such a length. Addresses count in it: 32 bits are enough for 32 GiB. */
+/** Offsets and lengths of slots are multiples of this. Addresses count in these units, so 32 bits cover 32 GiB. */
 const UNIT = 8
 const UNITS_IN_BLOCK = BLOCK_BYTES / UNIT
 const MAX_BLOCKS = 2 ** 32 / UNITS_IN_BLOCK - 1
-/** An address that is none. */
+/** The null address. */
 export const NOWHERE = 2 ** 32 - 1
-/** Blocks without any value that are kept for the next ones; the others go to the garbage collector. */
+/** Limit on empty blocks that are kept for reuse; the others go to the garbage collector. */
 const MAX_SPARE_BLOCKS = 16
 
 /** One piece of memory, as bytes and as words of 32 bits. */
 export interface Memory { readonly bytes: Uint8Array, readonly words: Uint32Array }
 
-/** From this length on a view costs less than to copy word by word. */
+/** From this length on, copying through a view is faster than copying word by word. */
 const MIN_VIEWED_BYTES = 256
 
-/** Copies a value, both ends being at whole words; up to three bytes behind it may come along. */
+/** Copies a value; both offsets must be word-aligned. Up to three bytes after the value may be copied too. */
 export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: number, length: number): void {
   const count = (length + 3) >>> 2
   const [source, target] = [at >>> 2, toAt >>> 2]
@@ -39,18 +39,18 @@ export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: numb
 
 interface Block {
   readonly memory: Memory
-  /** The same memory, for reading texts: a view for each would cost more than the text. */
+  /** The same memory as a Buffer, for reading strings: a view per string would cost more than the string. */
   letters: Buffer | undefined
   slotBytes: number
   /** Offsets of slots that were in use and are free. */
   free: number[]
-  /** From here on no slot was used yet. */
+  /** Offset of the first slot that was never used. */
   unused: number
   used: number
 }
 
 /**
- * What `length` bytes take here: the next slot size up, of which there are eight to each doubling, so that
+ * The slot size for `length` bytes: the next size up. There are eight sizes to each doubling, so that
  * at most an eighth of a slot is wasted, and 1/16 on average.
  */
 export function slotBytes (length: number): number {
@@ -69,7 +69,7 @@ export function isPackable (text: string): boolean {
 
 export class Arena {
   #maxBlocks = 0
-  /** By number. An address is the number of its block times its {@link UNIT}s, and the offset in it. */
+  /** Indexed by block number. An address is that number times the {@link UNIT}s in a block, plus the offset in units. */
   readonly #blocks: Array<Block | undefined> = []
   readonly #unusedNumbers: number[] = []
   readonly #spare: Memory[] = []
@@ -81,7 +81,7 @@ export class Arena {
     this.resize(maxBytes)
   }
 
-  /** What there is stays. */
+  /** Changes the limit. Existing blocks stay, even above it. */
   resize (maxBytes: number): void {
     this.#maxBlocks = Math.min(MAX_BLOCKS, Math.floor(maxBytes / BLOCK_BYTES))
   }
@@ -91,7 +91,7 @@ export class Arena {
     return (this.#blocks.length - this.#unusedNumbers.length) * BLOCK_BYTES
   }
 
-  /** Copies a value in. @returns its address, or undefined when it needs a buffer of its own: it is too long or all is full */
+  /** Copies a value in. @returns its address, or undefined if it needs its own buffer: it is too long, or the arena is full */
   store (bytes: Uint8Array): number | undefined {
     const address = this.#take(bytes.byteLength)
     if (address !== undefined) this.memoryAt(address).bytes.set(bytes, this.offsetOf(address))
@@ -115,7 +115,7 @@ export class Arena {
     return block.letters.toString('latin1', offset, offset + length)
   }
 
-  /** Whether as many letters as `text` has, stored at `address`, are `text`. */
+  /** Whether the string at `address` equals `text`. The caller compares the lengths. */
   isText (address: number, text: string): boolean {
     const { bytes } = this.memoryAt(address)
     const offset = this.offsetOf(address)
@@ -123,7 +123,7 @@ export class Arena {
     return true
   }
 
-  /** The value as it lies here. Not to be kept: once it is freed, other values are written over it. */
+  /** A view of the value. Do not keep it: once the value is freed, others overwrite it. */
   view (address: number, length: number): Uint8Array {
     const offset = this.offsetOf(address)
     return this.memoryAt(address).bytes.subarray(offset, offset + length)
@@ -168,7 +168,7 @@ export class Arena {
     return number
   }
 
-  /** Of the block that the value is in: it lies there from {@link offsetOf} its address on. */
+  /** The memory of the block that holds an address. The value starts at {@link offsetOf} the address. */
   memoryAt (address: number): Memory {
     return this.#blockOf(address).memory
   }
@@ -193,10 +193,10 @@ function isFull (block: Block): boolean {
   return block.free.length === 0 && block.unused + block.slotBytes > BLOCK_BYTES
 }
 
-// The keys of a store by slot, in the arena rather than on the garbage collector's heap: a key that lies
-// there until it is evicted is old garbage then, which waits for a collection of all there is.
+// The keys of a store by slot, in the arena rather than on the garbage collector's heap. On the heap, a key
+// would be in the old generation when it is evicted, and would wait for a full collection.
 
-/** Others begin with 64 slots, and grow likewise: so not all are copied in one moment. */
+/** Other tables start with 64 slots and grow at the same rate, so this size keeps them from all being copied at once. */
 const FIRST_SIZE = 72
 
 export class PackedKeys implements Keys {
@@ -209,7 +209,7 @@ export class PackedKeys implements Keys {
   ]
 
   readonly #widener = new Widener(this, PackedKeys.#columns, FIRST_SIZE)
-  /** Those that the arena does not take. */
+  /** Keys that are not in the arena, by slot. */
   readonly #unpacked = new Map<number, string>()
 
   constructor (arena: Arena) {
@@ -229,7 +229,7 @@ export class PackedKeys implements Keys {
     return address === NOWHERE ? this.#unpacked.get(slot) as string : this.#arena.text(address, this.#length[slot] as number)
   }
 
-  /** Where the key of a slot lies in the arena, and how long it is there; {@link NOWHERE} = it is not there. */
+  /** The arena address of a slot's key; {@link NOWHERE} = the key is not in the arena. */
   addressOf (slot: number): number {
     return this.#address[slot] as number
   }

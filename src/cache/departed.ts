@@ -1,15 +1,15 @@
-// The keys that have left a store lately, and popular ones for longer. Their return tells the store how often they were used before, and how much room its new entries need.
+// Remembers the keys that left a store recently, and popular ones for longer, each as a 16-bit "mark". A returning key tells the store its earlier use count, and how much room new entries need.
 //
 // A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon after it was dropped, a little more room would have
 // saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its row,
-// and is divided by the number of marks of its kind.
+// and its effect is divided by the number of marks of its kind.
 //
-// Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the part of all uses that new entries have: it is
+// Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the new entries' fraction of all uses: it is
 // large only where most keys are wanted just twice.
 //
 // The numbers below were chosen by replaying recorded traces; see docs/caching.md.
 
-/** Uses of a key are counted up to this number, the first one left out: a mark has four bits for them. */
+/** Limit of a key's use count, which omits the first use: a mark has four bits for it. */
 export const MOST_USES = 15
 
 /** Kinds of marks: why an entry left. */
@@ -23,44 +23,44 @@ const MARKS_TOGETHER = 8
 const DROPPED_BIT = 2 ** 15
 const USES_SHIFT = 11
 const HASH_BITS = 2 ** USES_SHIFT - 1
-/** The newest marks of a row stay, however few uses they have. */
+/** The newest marks of a row are never replaced, however few uses they have. */
 const NEWEST = 4
-/** A key that was dropped brings back this part of its uses, and loses so many more for each place that its mark has moved back in its row. */
+/** An evicted key returns with USES_KEPT of its uses, less USES_FADED for each place that its mark has moved back in its row. */
 const USES_KEPT = 0.75
 const USES_FADED = 0.25
-/** Of the room, for new entries: at first, at least, and at most. */
+/** The new entries' share of the room: initial, minimum and maximum. */
 const FIRST_SHARE = 0.2
 const LEAST_SHARE = 0.02
 const MOST_SHARE = 0.8
-/** The share of new entries is at most so many times their part of the uses. */
+/** The new entries' share is at most this multiple of their fraction of all uses. */
 const SHARE_FOR_USES = 2
 /** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
 const STEP_UP = 80
 const STEP_DOWN = 20
-/** A return never counts more than with this part of all marks: a few of a kind say little. */
+/** This fraction of all marks is added to the divisor of a step, so that a return of a rare kind cannot move the share far. */
 const LEAST_OF_A_KIND = 1 / 64
-/** As a part of all marks: so many of the last uses say whose they are. */
+/** `#secondUses` averages over this many recent uses, as a fraction of the number of marks. */
 const USES_WEIGHED = 1 / 4
 
 export class Departed {
   /** The part of the room that new entries may take. */
   newShare = FIRST_SHARE
-  /** One for each key: one key in 250 is taken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 = none. */
+  /** One mark per key; one key in 250 is mistaken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 = none. */
   #marks = new Uint16Array(0)
   /** How many marks there are of each kind. */
   readonly #counts = [0, 0, 0]
-  /** The part of the last uses that were second ones. */
+  /** The fraction of recent uses that were a key's second use. */
   #secondUses = FIRST_SHARE
-  /** How far one use moves that. */
+  /** The weight of one use in `#secondUses`. */
   #weightOfUse = 0
 
   /**
    * Remembers a key that leaves.
    *
    * @param hash - the same in each process, so that the same gets lead to the same evictions
-   * @param uses - after its first one, up to {@link MOST_USES}; 0 = the entry was new
+   * @param uses - not counting the first, up to {@link MOST_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
-   * @param entries - of the store: twice as many keys are remembered. If there was room for far fewer, all are forgotten
+   * @param entries - the store's size: twice as many keys are remembered. If the table is far too small for that, an empty larger one replaces it
    */
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {
     if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
@@ -77,7 +77,7 @@ export class Departed {
     this.#count(mark, 1)
   }
 
-  /** The place in a row that is given up for a new mark, behind the {@link NEWEST}: an empty one, or else the oldest of those with the fewest uses. */
+  /** Picks the place in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest of those with the fewest uses. */
   #leastUsed (row: number): number {
     let found = row
     let fewest = Infinity
@@ -91,7 +91,7 @@ export class Departed {
     return found
   }
 
-  /** Counts the use of a key. @param uses - that it had before, after its first one */
+  /** Counts a use of a key. @param uses - its count before this use, not counting the first */
   used (uses: number): void {
     this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) * this.#weightOfUse
   }
@@ -127,7 +127,7 @@ export class Departed {
     if (mark !== 0) this.#counts[kind] = this.#counts[kind] as number + change
   }
 
-  /** By the upper bits: the lower ones are the mark. */
+  /** The hash's upper bits pick the row, since its lower bits go into the mark. */
   #row (hash: number): number {
     return MARKS_TOGETHER * Math.floor((hash >>> 0) / 2 ** 32 * this.#marks.length / MARKS_TOGETHER)
   }

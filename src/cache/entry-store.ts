@@ -1,10 +1,10 @@
-// Entries, with what they cost in memory, and which of them go first. The main cache and the hot cache are one each.
+// Stores entries, counts their memory, and decides which to evict first. The main cache and the hot cache are one store each.
 //
-// Most values that are loaded are never asked for again, and an LRU lets each of them drive out one that is. So the main cache has two lists, each in the order of use.
-// What comes in is new, and new entries have a share of the room. Of these, the one goes that was not used for the longest time; but one that was used again is proven, and
-// moves to the others. These go as in an LRU, but after each use an entry is spared once for each use beyond its second, up to 14 times. A key that was here lately comes back as
-// a proven one, with most of the uses that it had. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
-// that follows what comes back: see departed.ts.
+// Most loaded values are never asked for again, and in an LRU each of them evicts one that is. So the main cache has two lists, each in the order of use.
+// An entry starts as "new", and new entries get a share of the room. The least recently used of them is evicted, unless it was used again: then it is "proven" and
+// moves to the other list. Proven entries are evicted as in an LRU, but after each use an entry is spared once for each use beyond its second, up to 14 times. A key that left recently returns as
+// proven, with most of its use count. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
+// that adapts to the keys that return: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
 import { Widener, wider } from '../tables/columns.js'
@@ -23,28 +23,28 @@ import type { Fate, Lease } from './lease.js'
 
 export interface EntryStoreInit {
   arena: Arena
-  /** Says when something is used; see {@link NodeMemory.uses}. */
+  /** The clock that dates each use; see {@link NodeMemory.uses}. */
   time?: { readonly uses: number } | undefined
   maxItems?: number
-  /** What is used only once goes early. Else what was not used for the longest time goes first. */
+  /** Keep a list of new entries, so that entries used only once are evicted early. Otherwise the store is a plain LRU. */
   hasNews?: boolean
-  /** Milliseconds for which old values may still be of use. @default without end */
+  /** Milliseconds after its ttl for which a value may still be served. @default without end */
   usableFor?: () => number
   /** Called for each entry that was dropped to make room. */
   onEvict: (key: string, freshUntil: number) => void
 }
 
-/** Takes values out of their memory. */
+/** Copies values straight out of the arena, into an answer. */
 export interface ValueSink {
-  /** Whether this member tells the asker of removals of what is added next. */
+  /** Whether the asker may keep a copy of the next value added: this member will tell it of removals. */
   mayKeep: boolean
-  /** @param from - where the value lies, from `at` on @returns false = it does not take this */
+  /** @param from - holds the value, starting at `at` @returns false = the sink refuses this value */
   add (from: Memory, at: number, length: number, ttl: number, tags: readonly string[], isPopular: boolean): boolean
 }
 
-/** What becomes of values when the ring has changed. */
+/** Decides what happens to values after a change of the ring. */
 export interface Fates {
-  /** Of all under a lease; undefined = that depends on their places. */
+  /** The fate that all values under a lease share; undefined = it depends on each key's place on the ring. */
   ofAll (lease: Lease | undefined): Fate | undefined
   /** Who owns the keys at a place of the ring now. */
   ownerAt (place: number): string | undefined
@@ -52,22 +52,22 @@ export interface Fates {
   of (owner: string | undefined, lease: Lease | undefined): Fate
 }
 
-/** Values of this member's own are at its heir or not, whoever that is. */
+/** Passed as `heir` when only this member's own values are listed: for those the heir's id does not matter. */
 const ANY_HEIR = ''
 const NO_TAGS: readonly string[] = []
-/** Slots that are looked at in one go. */
+/** Slots that one call of `keysFrom` scans at most. */
 const MOST_LOOKED_AT = 65_536
-/** Entries among which a decoded value is looked for. */
+/** Entries that `dropDecoded` checks at most. */
 const MOST_LOOKED_FOR = 256
-/** The read from which on the entry that is handed out is kept for the next ones. */
+/** From this read on, the store keeps the Entry object and shares it among readers. */
 const KEPT_FROM_READ = 4
-/** An entry counts as no more: the column has 32 bits. */
+/** Caps the cost of an entry: the column has 32 bits. */
 const MAX_COST = 2 ** 31 - 1
-/** Slots in which something too old is looked for before anything else goes. */
+/** Slots that each eviction first checks for a value that is too old to serve. */
 const LOOKED_AT_FOR_OLD = 4
-/** Proven entries that are spared in a row before one goes all the same: where all are popular, one store would else walk through the cache many times. */
+/** One eviction spares at most this many proven entries in a row. Otherwise, if all are popular, storing one value would walk through the cache many times. */
 const MOST_SPARED = 256
-/** A value that took long to load is kept as if it had been used so often. */
+/** A value that was slow to load starts with this use count. */
 const DEAR_USES = 7
 
 export class EntryStore<V> implements Home {
@@ -82,14 +82,14 @@ export class EntryStore<V> implements Home {
   readonly #departed: Departed | undefined
   #bytes = 0
   #newBytes = 0
-  /** Values that another member owns. */
+  /** Number of values that another member owns. */
   #guests = 0
   readonly #usableFor: () => number
-  /** When the last one was loaded. */
+  /** The latest load time of any value stored here. */
   #latest = 0
-  /** The slot where something too old was looked for last. */
+  /** The slot that `#evictTooOld` checked last. */
   #lookedAt = 0
-  /** By slot, the number of the entry that the heir of this member has; see {@link bequeathed}. */
+  /** By slot: the serial, plus one, of the entry that this member's heir has received; see {@link bequeathed}. */
   #bequeathed = new Uint32Array(0)
 
   constructor ({ arena, time, maxItems = Infinity, hasNews = false, usableFor = () => Infinity, onEvict }: EntryStoreInit) {
@@ -107,7 +107,7 @@ export class EntryStore<V> implements Home {
     return this.#index.size
   }
 
-  /** The sum of the costs of what is in it. */
+  /** The sum of the entries' costs. */
   get bytes (): number {
     return this.#bytes
   }
@@ -117,7 +117,7 @@ export class EntryStore<V> implements Home {
     return this.#newBytes - (this.#departed?.newShare ?? 0) * this.#bytes
   }
 
-  /** How many of them are under a lease: another member owns them. */
+  /** Number of entries under a lease, which another member owns. */
   get guests (): number {
     return this.#guests
   }
@@ -138,7 +138,7 @@ export class EntryStore<V> implements Home {
     return this.#read(key, slot)
   }
 
-  /** What there is of a key, without counting as a use. The bytes are as they lie here, to be used up in this tick; see {@link ownBytes}. */
+  /** Reads a key without counting a use. The bytes are a view of the store's memory, valid in this tick only; see {@link ownBytes}. */
   look (key: string): { bytes: Uint8Array, tags: readonly string[], freshUntil: number, since: number } | undefined {
     const slot = this.#index.find(key)
     if (slot === undefined || this.#isGivenAway(slot)) return undefined
@@ -151,10 +151,10 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * Answers another member with a fresh value, as a request for it, without an {@link Entry}.
+   * Adds a fresh value to an answer for another member and counts the request, without creating an {@link Entry}.
    *
-   * @param isOwner - that member owns the key: no lease counts
-   * @returns whether there is one that `found` takes
+   * @param isOwner - the asker owns the key, so leases are ignored
+   * @returns whether there is such a value and `found` accepted it
    */
   answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
     const slot = this.#index.find(key)
@@ -168,7 +168,7 @@ export class EntryStore<V> implements Home {
     const [count, when] = [demandCount[slot] as number, demandWhen[slot] as number]
     const isPopular = this.asked(slot, now)
     if (!found.add(this.#arena.memoryAt(from), this.#arena.offsetOf(from), length[slot] as number, until - now, tags[slot] ?? NO_TAGS, isPopular)) {
-      // it is asked for once more, alone, and counts then
+      // the asker will ask for this key again by itself, and that request is counted
       demandCount[slot] = count
       demandWhen[slot] = when
       return false
@@ -184,9 +184,9 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * The ring has changed. All values are seen to in one go, so this is short for those that stay as they are.
+   * Applies a change of the ring. It handles all values in one go, so it must be quick for those that do not change.
    *
-   * @returns the slots of guests that are this member's own now, in groups, for {@link inherit}
+   * @returns the slots of guests that this member now owns, in batches, for {@link inherit}
    */
   reassign (fates: Fates): Int32Array[] {
     const inherited: Int32Array[] = []
@@ -201,7 +201,7 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * Makes guests this member's own, as far as they are fresh. Their bytes stay where they lie: a store may inherit gigabytes, and gets wait meanwhile.
+   * Makes fresh guests this member's own, and drops stale ones. It copies no values: a store may inherit gigabytes, and gets wait meanwhile.
    *
    * @param from - this store, or one with the same arena
    */
@@ -219,7 +219,7 @@ export class EntryStore<V> implements Home {
     }
   }
 
-  /** Takes the value out of a slot of another store, which is left to be deleted. */
+  /** Takes over the value in a slot of another store. The caller must then delete that slot. */
   #moveIn (key: string, from: EntryStore<V>, at: number): void {
     from.#cool(at)
     this.delete(key)
@@ -235,7 +235,7 @@ export class EntryStore<V> implements Home {
     slots.demandWhen[slot] = theirs.demandWhen[at] as number
   }
 
-  /** The entries that do not stay as they are, in lots that go one way. */
+  /** The entries whose lease or owner changes, in batches with the same fate. */
   #changes (fates: Fates): Array<{ lease: Lease | undefined, fate: Fate, slots: Int32Array }> {
     const leases = new Set(this.#guests === 0 ? [] : this.#slots.lease)
     if (this.items > this.#guests) leases.add(undefined)
@@ -251,7 +251,7 @@ export class EntryStore<V> implements Home {
     })
   }
 
-  /** @param room - for all slots in use @returns the part of it that was filled */
+  /** @param room - scratch array, long enough for all slots in use @returns the part of it that was filled */
   #slotsUnder (lease: Lease | undefined, room: Int32Array): Int32Array {
     const { lease: leases, count } = this.#slots
     let found = 0
@@ -270,13 +270,13 @@ export class EntryStore<V> implements Home {
     }
   }
 
-  /** Drops all that other members own. */
+  /** Drops all values that other members own. */
   dropGuests (): void {
     const { lease } = this.#slots
     for (let slot = 0; this.#guests > 0 && slot < lease.length; slot++) if (lease[slot] !== undefined) this.delete(this.#index.key(slot))
   }
 
-  /** All that is here is this member's own now. */
+  /** Makes all entries this member's own. */
   own (): void {
     const { lease, reader } = this.#slots
     lease.length = 0
@@ -284,12 +284,12 @@ export class EntryStore<V> implements Home {
     this.#guests = 0
   }
 
-  /** Whether all that is here are guests that become this member's own, now that the ring has changed. */
+  /** Whether every entry is a guest that this member owns after the change of the ring. */
   areAllInherited (fates: Fates): boolean {
     return this.#changes(fates).reduce((sum, { fate, slots }) => fate === 'own' ? sum + slots.length : sum, 0) === this.items
   }
 
-  /** Whether a guest is here that is fresh after `now`. */
+  /** Whether any guest is still fresh at `now`. */
   hasFreshGuest (now: number): boolean {
     const { lease, freshUntil } = this.#slots
     return this.#guests > 0 && lease.some((lease, slot) => lease !== undefined && now < (freshUntil[slot] as number))
@@ -301,7 +301,7 @@ export class EntryStore<V> implements Home {
     return slot === undefined ? 0 : this.#slots.cost[slot] as number
   }
 
-  /** Adds where the keys of fresh guests are on the ring whose owner is `peer`. */
+  /** Appends to `places` the ring position of each fresh guest that `peer` owns. */
   addPlacesOf (peer: string, now: number, places: number[]): void {
     if (this.#guests === 0) return
     const { lease, freshUntil, place } = this.#slots
@@ -322,10 +322,10 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * Takes an entry in, whose value was loaded at `since`. Its bytes are copied, or kept if they are the whole of their buffer and too long for the arena.
+   * Adds an entry whose value was loaded at `since`. Its bytes are copied, or kept if they are the whole of their buffer and too long for the arena.
    *
-   * @param key - one that is not there
-   * @param isDear - it took long to load: it is kept as if it had been used often
+   * @param key - must not be in the store
+   * @param isDear - the value was slow to load, so it is kept as if it had been used often
    */
   add (key: string, entry: Entry<V>, since: number, isDear = false): void {
     const { bytes, tags, demand } = entry
@@ -344,7 +344,7 @@ export class EntryStore<V> implements Home {
     while (this.#index.size > this.#maxItems) this.evictOldest()
   }
 
-  /** Gives a key that is not there a slot, and counts it. The caller fills in its value. */
+  /** Allocates a slot for a key that is not in the store, and counts its cost. The caller fills in the value. */
   #takeSlot (key: string, since: number, cost: number, tags: readonly string[], isDear: boolean): number {
     const crowded = this.#index.crowded(key)
     if (crowded !== undefined) this.#evict(crowded, false)
@@ -364,7 +364,7 @@ export class EntryStore<V> implements Home {
     return slot
   }
 
-  /** Counts an entry's cost anew. @returns whether it is here */
+  /** Recomputes an entry's cost. @returns whether it is this store's shared entry for the key */
   recount (key: string, entry: Entry<V>): boolean {
     const slot = this.#index.find(key)
     if (slot === undefined || this.#slots.reader[slot] !== entry) return false
@@ -395,7 +395,7 @@ export class EntryStore<V> implements Home {
     this.#empty(slot, this.items, isDropped)
   }
 
-  /** @param items - that there were */
+  /** @param items - number of entries before the deletion */
   #empty (slot: number, items: number, isDropped: boolean): void {
     const { address, reader } = this.#slots
     reader[slot]?.hold()
@@ -405,7 +405,7 @@ export class EntryStore<V> implements Home {
     this.#slots.free(slot, isDropped)
   }
 
-  /** The value is old from now on; that of another member goes. */
+  /** Marks this member's own value as stale from now on; deletes a guest. */
   expire (key: string, now: number): void {
     const slot = this.#index.find(key)
     if (slot === undefined) return
@@ -415,35 +415,35 @@ export class EntryStore<V> implements Home {
     }
     const { freshUntil } = this.#slots
     freshUntil[slot] = Math.min(freshUntil[slot] as number, now)
-    // what readers share says until when it is fresh
+    // the shared Entry still has the old freshUntil
     this.#cool(slot)
   }
 
-  /** All values were loaded so much earlier. */
+  /** For tests: makes all values `ms` older. */
   age (ms: number): void {
     for (const slot of this.#slots.byUse()) {
       const { freshUntil, since } = this.#slots
       freshUntil[slot] = freshUntil[slot] as number - ms
       since[slot] = since[slot] as number - ms
-      // what readers share says until when it is fresh
+      // the shared Entry still has the old freshUntil
       this.#cool(slot)
     }
   }
 
-  /** As {@link delete}; the entry stays with who asked for it. */
+  /** As {@link delete}, but returns the entry, which stays usable. */
   take (key: string): Entry<V> | undefined {
     const entry = this.get(key)?.hold()
     this.delete(key)
     return entry
   }
 
-  /** When the entry was last used that is to go next of the new ones, or of the others; Infinity = there is none. */
+  /** The last use of the next entry to evict, among the new or the proven ones; Infinity = there is none. */
   nextUse (isNew: boolean): number {
     const slot = this.#next(isNew)
     return slot === undefined ? Infinity : this.#slots.usedAt[slot] as number
   }
 
-  /** Drops that entry, or one that is too old for any use. */
+  /** Evicts an entry that is too old to serve if it finds one, otherwise the next new or proven entry. */
   evictNext (isNew: boolean): void {
     if (this.#evictTooOld()) return
     const slot = this.#next(isNew)
@@ -455,7 +455,7 @@ export class EntryStore<V> implements Home {
     return this.nextUse(false)
   }
 
-  /** Drops the entry that is to go next. */
+  /** Evicts one entry: a new one if those exceed their share, otherwise a proven one. */
   evictOldest (): void {
     if (this.#evictTooOld()) return
     const isNew = this.newExcess > 0
@@ -463,7 +463,7 @@ export class EntryStore<V> implements Home {
     if (slot !== undefined) this.#evict(slot)
   }
 
-  /** Looks at a few slots, and the next time at the next ones. Where a ttl is about as long as entries live, many would else be old when their turn comes. */
+  /** Checks a few slots, further ones on each call, and evicts a value that is too old to serve. If the ttl is about as long as entries stay, many would otherwise hold room until their turn. */
   #evictTooOld (): boolean {
     const before = this.#latest - this.#usableFor()
     const { freshUntil, count } = this.#slots
@@ -488,7 +488,7 @@ export class EntryStore<V> implements Home {
     }
   }
 
-  /** Lets go of what readers share, where it is read now and then only: the values that would have to go for it take a load. */
+  /** Drops a slot's shared Entry and its decoded value. For a rarely read value they are not worth the room: the values evicted for them would have to be loaded again. */
   #cool (slot: number): void {
     const { reader, reads } = this.#slots
     const shared = reader[slot]
@@ -501,9 +501,9 @@ export class EntryStore<V> implements Home {
     this.#readers.delete(key)
   }
 
-  /** Lets go of a decoded value that was not used for long, but for that of `kept`: to make it again takes no load. @returns false = there is none among the entries that are the next to go */
+  /** Drops one long unused decoded value, other than that of `kept`: decoding it again needs no load. @returns false = none of the next entries to evict has one */
   dropDecoded (kept: Entry<V>): boolean {
-    // in the order in which entries go: a short list within its share may hold just those that are read all the time
+    // search in eviction order: a short list that is within its share may hold only entries that are read all the time
     const areNewNext = this.newExcess > 0
     let lookedAt = 0
     for (const isNew of [areNewNext, !areNewNext]) {
@@ -529,14 +529,14 @@ export class EntryStore<V> implements Home {
     this.#onEvict(key, freshUntil)
   }
 
-  /** The keys as they are now. */
+  /** A snapshot of the keys. */
   keys (): string[] {
     return this.#index.keys()
   }
 
   /**
-   * Keys that begin with `prefix`, of values that are fresh after `time`, from a slot on: as many as one looks at in a moment. What is stored meanwhile may be
-   * missed, or come twice.
+   * One page of the keys that begin with `prefix` and are fresh after `time`, starting at slot `from`. Keys that are stored between pages may be
+   * missed, or listed twice.
    *
    * @returns also the slot to go on from; 0 = there are no more
    */
@@ -554,7 +554,7 @@ export class EntryStore<V> implements Home {
     return { keys, next: slot < this.#index.slots ? slot : 0 }
   }
 
-  /** The largest entries, and about `sample` that stand for all. */
+  /** The largest entries, and a sample of about `sample` entries. */
   survey (largest: number, sample: number): { largest: Array<{ key: string, cost: number }>, sample: Array<{ key: string, cost: number }> } {
     const { cost } = this.#slots
     const slots = this.#index.slots
@@ -573,7 +573,7 @@ export class EntryStore<V> implements Home {
     return { largest: top.map(weighed), sample: some.map(weighed) }
   }
 
-  /** What is in it now and fresh, the entry used last first; what goes meanwhile is left out. @param areGuests - false = only this member's own, true = only others' @param heir - what that member has is left out, unless another one owns it */
+  /** Yields the entries that are fresh now, most recently used first, and skips those deleted meanwhile. @param areGuests - false = only this member's own, true = only others' @param heir - skips entries that this member has received, unless a third member owns them */
   * byUse (now: number, areGuests?: boolean, heir?: string): Generator<{ key: string, cost: number, freshUntil: number }> {
     const { slots, serials } = this.#freshByUse(now, areGuests, heir)
     for (let i = 0; i < slots.length; i++) {
@@ -582,7 +582,7 @@ export class EntryStore<V> implements Home {
     }
   }
 
-  /** The slots of {@link byUse}, and which entries they hold. A member that stops asks several times, and as a rule its heir has all by then: so they are put in order only if there are any. */
+  /** The slots and serials for {@link byUse}. A stopping member calls this several times, usually when its heir has everything, so it sorts only if it finds any. */
   #freshByUse (now: number, areGuests?: boolean, heir?: string): { slots: Int32Array, serials: Uint32Array } {
     const { freshUntil, lease, serial, count } = this.#slots
     const bequeathed = heir === undefined ? new Uint32Array(0) : this.#bequeathed
@@ -610,15 +610,15 @@ export class EntryStore<V> implements Home {
     return this.#tags.keysOf(tag)
   }
 
-  // ---- for the member that is to have the place of this one ----
+  // ---- for the heir: the member that will take this one's place on the ring ----
 
-  /** All of this member's own that is fresh, and that it has not, to be sent many at a time. */
+  /** This member's own fresh values that the heir lacks, to be sent in batches. */
   estate (now: number): Estate {
     const { slots, serials } = this.#freshByUse(now, false, ANY_HEIR)
     return new Estate(this, slots, serials)
   }
 
-  /** The heir has an entry. @returns what it takes here; 0 = the heir had it, or it is gone */
+  /** Records that the heir has an entry. @returns the entry's cost; 0 = the heir had it already, or it is gone */
   bequeathed (slot: number, serial = this.serialOf(slot)): number {
     if (this.serialOf(slot) !== serial || this.#isBequeathed(slot)) return 0
     if (slot >= this.#bequeathed.length) this.#bequeathed = wider(this.#bequeathed, new Uint32Array(this.#index.slots))
@@ -626,7 +626,7 @@ export class EntryStore<V> implements Home {
     return this.#slots.cost[slot] as number
   }
 
-  /** The heir has nothing any more. */
+  /** Forgets which entries the heir has. */
   disinherit (): void {
     this.#bequeathed = new Uint32Array(0)
   }
@@ -641,7 +641,7 @@ export class EntryStore<V> implements Home {
     return this.#bequeathed[slot] === this.serialOf(slot) + 1
   }
 
-  /** Adds the value in a slot to others that are to be sent. @returns false = there is no room; undefined = it goes by itself, or is gone */
+  /** Adds the value in a slot to a batch for sending. @returns false = the batch is full; undefined = the value must be sent separately, or is gone */
   pack (slot: number, serial: number, now: number, into: ValuePacker): boolean | undefined {
     const { address, length, freshUntil, since, tags } = this.#slots
     const at = address[slot] as number
@@ -652,7 +652,7 @@ export class EntryStore<V> implements Home {
     return into.add(arena.memoryAt(keyAt), arena.offsetOf(keyAt), this.#keys.lengthOf(slot), arena.memoryAt(at), arena.offsetOf(at), length[slot] as number, ttl, Math.max(0, now - (since[slot] as number)), tags[slot] ?? NO_TAGS)
   }
 
-  /** In one go: to delete a million keys one by one would stop the process for a second. */
+  /** Clears in bulk: deleting a million keys one by one would stop the process for a second. */
   clear (): void {
     const { items } = this
     for (let slot = 0; slot < this.#index.slots; slot++) if (this.#index.has(slot)) this.#empty(slot, items, false)
@@ -661,7 +661,7 @@ export class EntryStore<V> implements Home {
     this.#bytes = this.#newBytes = this.#guests = 0
   }
 
-  // ---- for the entries that live here ----
+  // ---- Home: called by this store's entries ----
 
   serialOf (slot: number): number {
     return this.#slots.serial[slot] ?? 0
@@ -690,8 +690,8 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * The entry for one who reads. From the fourth read on the store keeps it, with the value that it decodes, unless room is short and the reads are far apart.
-   * To keep the many values that are read now and then would leave garbage of several times their size.
+   * Returns an Entry for a reader. From the fourth read on the store keeps it, with its decoded value, unless room is short and the reads are far apart.
+   * Keeping it for the many rarely read values would leave garbage of several times their size.
    */
   #read (key: string, slot: number): Entry<V> {
     const { reader, buffer, reads, tags, freshUntil, lease } = this.#slots
@@ -702,7 +702,7 @@ export class EntryStore<V> implements Home {
     }
     const read = (reads[slot] ?? 0) + 1
     reads[slot] = read
-    // one that is not kept is not told when its value goes: it is of use in this tick, unless it is held
+    // the store does not warn an Entry that it has not kept before freeing its value: use it in this tick, or hold() it
     const entry = new Entry<V>(buffer[slot], tags[slot], freshUntil[slot], lease[slot], undefined, read < KEPT_FROM_READ)
     entry.livesIn(this, slot, this.serialOf(slot))
     if (read >= KEPT_FROM_READ) {
@@ -713,7 +713,7 @@ export class EntryStore<V> implements Home {
   }
 }
 
-/** Sorts slots by who owns their keys. They are counted first: arrays that grow would take as long as all the rest. */
+/** Groups slots by the owner of their keys. It counts them first: growing arrays would take as long as all the rest. */
 function slotsByOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates, 'ownerAt'>): Map<string | undefined, Int32Array> {
   const numbers = new Map<string | undefined, number>()
   const counts: number[] = []
@@ -738,33 +738,33 @@ function costOf<V> (key: string, entry: Entry<V>): number {
   return Math.min(MAX_COST, entry.cost(key))
 }
 
-/** Bytes that keep nothing alive but themselves: encoders and the network hand out views of larger buffers. */
+/** Returns bytes that fill their buffer, copying if needed: encoders and the network hand out views, which keep larger buffers alive. */
 export function ownBytes (bytes: Uint8Array): Uint8Array {
   const own = bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
-  // before Node 24 a byte stream takes them all the same
+  // before Node 24, a byte stream can detach the buffer despite this
   markAsUntransferable(own.buffer)
   return own
 }
 
-// What a store knows of its entries, in columns of numbers outside the garbage collector's heap: a million
-// entries are no million objects. An object on the heap takes several times its size of the process,
+// A store keeps its entries' fields in columns of numbers outside the garbage collector's heap, so a million
+// entries are not a million objects. An object on the heap costs the process several times its size,
 // because the heap is collected only once it has grown to three or four times what is alive.
 
 const FIRST_SLOTS = 64
 /** Lists of {@link UseOrder}. */
 const PROVEN = 0
 const NEW = 1
-/** Uses that follow each other before so many values were stored, as a part of all, are one: a page that is shown asks for its values several times. */
+/** Two uses count as one unless more values than this fraction of the store were stored between them: rendering one page asks for its values several times. */
 const SAME_USE = 0.1
 
-/** What is kept of an entry in a slot; `T` is what readers are given. */
+/** The fields of all entries, by slot; `T` is the object that readers get. */
 export class Slots<T> {
-  // columns on the heap, as long as the last slot that has something there; see put()
+  // columns on the heap, each only as long as needed for the slots that were given a value; see put()
   readonly tags: Array<readonly string[] | undefined> = []
   readonly lease: Array<Lease | undefined> = []
-  /** What readers share. */
+  /** The entry that readers share. */
   readonly reader: Array<T | undefined> = []
-  /** Of values that are not in the arena. */
+  /** The bytes of values that are not in the arena. */
   readonly buffer: Array<Uint8Array | undefined> = []
   /** Where the value lies in the arena, or {@link NOWHERE}. */
   address = new Uint32Array(FIRST_SLOTS)
@@ -780,7 +780,7 @@ export class Slots<T> {
   cost = new Int32Array(FIRST_SLOTS)
   /** How often an entry that readers do not share yet was read; see {@link use}. */
   reads = new Uint8Array(FIRST_SLOTS)
-  /** Which entry of all that this slot has held: who remembers another number means one that is gone. */
+  /** Increases each time the slot is freed, so a remembered serial shows whether its entry is gone. */
   serial = new Uint32Array(FIRST_SLOTS)
   usedAt = new Float64Array(FIRST_SLOTS)
   /** Which list a slot is in, how often its key was used after the first time, and how often a proven one is still to be spared. */
@@ -811,23 +811,23 @@ export class Slots<T> {
   /** When the store last dropped an entry for room. */
   #droppedAt = 0
 
-  /** @param departed - is told of uses; a store without new entries has none */
+  /** @param departed - is told of each use; undefined for a store without a list of new entries */
   constructor (time = { uses: 0 }, departed?: Pick<Departed, 'used'>) {
     this.#time = time
     this.#departed = departed
   }
 
-  /** How many slots there have been: each is below this. */
+  /** Number of slots ever used: every slot is below it. */
   get count (): number {
     return this.#order.slots
   }
 
-  /** The slot that was not used for the longest time, of the new ones or of the others. */
+  /** The least recently used slot, of the new or of the proven ones. */
   oldest (isNew: boolean): number | undefined {
     return this.#order.oldestOf(isNew ? NEW : PROVEN)
   }
 
-  /** The slot of the same kind that was used next after another one. */
+  /** The next more recently used slot in the same list. */
   after (slot: number): number | undefined {
     return this.#order.after(slot)
   }
@@ -858,7 +858,7 @@ export class Slots<T> {
     return this.#uses[slot] as number
   }
 
-  /** A slot to be filled, as the one used last. @param uses - see {@link usesOf}; a store without new entries counts none */
+  /** Allocates a slot, as the most recently used. @param uses - see {@link usesOf}; ignored in a store without new entries */
   take (uses = 0): number {
     const list = this.#departed !== undefined && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
@@ -869,7 +869,7 @@ export class Slots<T> {
     return slot
   }
 
-  /** To be called before a slot goes. @returns whether it was used again, and stays: as the last one of those that are proven */
+  /** Call before evicting a slot. @returns whether its uses save it: it then moves to the end of the proven list */
   spare (slot: number): boolean {
     if (this.isNew(slot)) {
       if (this.#uses[slot] === 0) return false
@@ -883,7 +883,7 @@ export class Slots<T> {
     return true
   }
 
-  /** Lets a proven entry go when it is next, unless it is used before. */
+  /** Takes away a proven entry's remaining chances. Another use restores them. */
   spareNoMore (slot: number): void {
     this.#chances[slot] = 0
   }
@@ -914,7 +914,7 @@ export class Slots<T> {
       if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
         this.#departed.used(this.usesOf(slot))
         this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
-        // the store lacks room, and counts these reads anew: a decoded value would drive out others, and spare a decoding only now and then
+        // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict others and rarely save a decoding
         if (this.#droppedAt > before) this.reads[slot] = 0
       }
     }
@@ -922,20 +922,20 @@ export class Slots<T> {
   }
 }
 
-/** Puts something into a column that is empty for most stores: of main, nothing has a lease, and in many groups nothing has tags. */
+/** Writes to a column that is empty in most stores: main normally has no leases, and many groups have no tags. */
 function put<A> (column: Array<A | undefined>, slot: number, value: A | undefined): void {
   if (value === undefined && slot >= column.length) return
   while (column.length < slot) column.push(undefined)
   column[slot] = value
 }
 
-// The entries that are read most, by key, in front of the index of all: V8 knows the hash of a string that it has seen
-// before, and a key of 20 letters takes it a fifth of the time that hashing and comparing them takes here.
+// A cache of the most read entries, in front of the key index. V8 remembers the hash of a string that it has seen
+// before, so a Map finds a key of 20 letters in a fifth of the time that the index needs to hash and compare it.
 //
-// Two Maps, of which the older one is let go when the newer one is full; what is still read then comes in again. So nothing
-// has to be known of the order of use.
+// There are two Maps. When the newer one is full, the older one is dropped, and entries that are still read are added again. So nothing
+// has to track the order of use.
 
-/** Each of the two. */
+/** Limit of each of the two Maps. */
 const MAX_ENTRIES = 16_384
 
 export class Readers<E extends object> {
@@ -954,7 +954,7 @@ export class Readers<E extends object> {
     this.#newer.set(key, entry)
   }
 
-  /** To be called when the entry goes: it may hold more than its share of memory. */
+  /** Call when the entry leaves the store: otherwise it would hold memory that nobody counts. */
   delete (key: string): void {
     this.#newer.delete(key)
     this.#older.delete(key)
@@ -992,7 +992,7 @@ export class TagIndex {
     }
   }
 
-  /** The keys as they are now: the list stays as it is while they are removed. */
+  /** A snapshot, so the caller may remove the keys while it iterates. */
   keysOf (tag: string): string[] {
     return [...this.#keys.get(tag) ?? []]
   }

@@ -7,9 +7,9 @@ import type { Codec } from '../interface/group.js'
 
 /** The store that an entry lives in. */
 export interface Home {
-  /** Another number than before means that the entry has left the slot. */
+  /** The serial changes when the entry leaves the slot. */
   serialOf (slot: number): number
-  /** The encoded value as it lies in memory: not to be kept. */
+  /** A view of the encoded value in the store's memory. Do not keep it. */
   viewOf (slot: number): Uint8Array
   demandAt (slot: number): Demand
   asked (slot: number, now: number): boolean
@@ -17,13 +17,13 @@ export interface Home {
 
 export class Entry<V> {
   readonly tags: readonly string[]
-  /** {@link Clock.now} from which on it is old; Infinity = never. */
+  /** {@link Clock.now} at which the value becomes stale; Infinity = never. */
   readonly freshUntil: number
-  /** Of another member's value: under which it may be served. */
+  /** Set if another member owns the value: it may be served while this lease runs. */
   lease: Lease | undefined
-  /** The decoded value, where it is kept and is a string, a number or the like: all readers get it as it is. */
+  /** The kept decoded value, if it is a primitive: all readers get it as it is. */
   plain: V | undefined
-  /** Undefined only while they lie in the store, which tells this entry before they go. */
+  /** Undefined only while the bytes lie in the store, which calls hold() on a shared entry before it frees them. */
   #bytes: Uint8Array | undefined
   #demand: Demand | undefined
   #home: Home | undefined
@@ -32,16 +32,16 @@ export class Entry<V> {
   #decoded: V | undefined
   /** What the decoded value adds to the cost; undefined when none is kept. */
   #decodedBytes: number | undefined
-  /** Of those that cannot be shared, one that was decoded for the reader who comes next. */
+  /** A value that cannot be shared, decoded in advance for the next reader. */
   #ahead: { value: V } | undefined
-  /** In place of `#decoded`, where each reader has a top of its own and the top is all there is. */
+  /** Replaces `#decoded` if the value is a flat object and each reader gets its own top level. */
   #row: Row<V> | undefined
-  /** It holds what can neither be frozen nor take another form. */
+  /** The value contains something that can be neither frozen nor replaced by a getter. */
   #isMutable = false
-  /** Nobody else reads it, and what it is decoded to is not kept. */
+  /** This entry has a single reader, so its decoded value is not kept. */
   readonly #isForOne: boolean
   #top: Top | undefined
-  /** Not empty. Where a value is bytes, its readers share their memory. */
+  /** The decoded value, if it is a non-empty Uint8Array. Its readers share its memory; see isGivenAway. */
   #shared: Uint8Array | undefined
 
   /** @param freshUntil - {@link Clock.now} */
@@ -50,27 +50,27 @@ export class Entry<V> {
     this.tags = tags
     this.freshUntil = freshUntil
     this.lease = lease
-    // what came from another member is a Buffer, and a decoder would make Buffers of its parts: here, and not where the value was loaded
+    // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that loaded the value
     this.#bytes = bytes instanceof Buffer ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength) : bytes
     this.#demand = demand
   }
 
-  /** The encoded value: a copy, where the store may write others over its own. */
+  /** The encoded value. It is copied if it lies in the store, which may overwrite its memory. */
   get bytes (): Uint8Array {
     return this.#bytes ?? new Uint8Array(this.#view())
   }
 
-  /** The encoded value as it lies in memory: to be used up in this tick. */
+  /** The encoded value without a copy: valid in this tick only. */
   get view (): Uint8Array {
     return this.#bytes ?? this.#view()
   }
 
-  /** How often other members ask for it: the store's count as long as it is there. */
+  /** How often other members ask for the value. The store keeps the count while the entry is stored. */
   get demand (): Demand | undefined {
     return this.#isStored ? this.#home?.demandAt(this.#slot) : this.#demand
   }
 
-  /** It is not old, and the lease it is served under, if it needs one, is running. */
+  /** Whether the ttl has not passed and the lease, if there is one, is running. */
   isFresh (now: number): boolean {
     return now < this.freshUntil && (this.lease === undefined || this.lease.isRunning(now))
   }
@@ -80,7 +80,7 @@ export class Entry<V> {
     return Math.max(0, this.freshUntil - now)
   }
 
-  /** Counts a request of another member for it. @returns whether it is popular: worth a copy there */
+  /** Counts a request from another member. @returns whether the value is popular enough for that member to keep a copy */
   asked (now: number): boolean {
     if (this.#home !== undefined && this.#isStored) return this.#home.asked(this.#slot, now)
     this.#demand ??= new Demand()
@@ -108,14 +108,14 @@ export class Entry<V> {
     if (size !== undefined) {
       this.#decoded = value
       if (typeof value !== 'object') this.plain = value
-      // bytes() hands out a long value as it lies here: that is counted
+      // the bytes() codec returns a long value without copying it, and those bytes are counted already
       this.#decodedBytes = value === this.#bytes ? 0 : decodedCost(size)
     }
     if (value instanceof Uint8Array && value.byteLength > 0) this.#shared = value
     return value
   }
 
-  /** As {@link value}, where the top is the reader's own and its parts are shared. Throws what the codec throws. @param isAnySize - else a top that would take long to copy is shared as well */
+  /** As {@link value}, but the reader gets its own copy of the top level; deeper parts are shared. Throws what the codec throws. @param isAnySize - false = a top level that is slow to copy is shared too */
   valueWithOwnTop (codec: Codec<V>, isAnySize: boolean): V {
     if (this.#isForOne) return decodedForOne(codec, this.bytes, isAnySize)
     if (!this.isDecoded && this.#ahead === undefined) this.readAhead(codec, 'own top')
@@ -149,13 +149,13 @@ export class Entry<V> {
     return value
   }
 
-  /** Lets go of the decoded value: the next reader has it decoded anew. */
+  /** Drops the decoded value: the next reader decodes it again. */
   dropDecoded (): void {
     this.plain = this.#decoded = this.#row = this.#decodedBytes = undefined
     if (this.#shared !== this.#bytes) this.#shared = undefined
   }
 
-  /** A reader gave the memory of the value to a byte stream or another thread, and left it empty for all others. */
+  /** Whether a reader transferred the value's buffer to a byte stream or another thread, which empties it for all other readers. */
   get isGivenAway (): boolean {
     return this.#shared?.length === 0
   }
@@ -166,7 +166,7 @@ export class Entry<V> {
     return entryCost(key, byteLength, this.tags) + (this.#decodedBytes ?? 0)
   }
 
-  /** Told by its store: requests for it are counted there from now on. */
+  /** The store calls this to attach the entry to a slot. From then on the store counts its demand. */
   livesIn (home: Home, slot: number, serial: number): void {
     this.#home = home
     this.#slot = slot
@@ -174,14 +174,14 @@ export class Entry<V> {
   }
 
   /**
-   * What is to be used in a later tick, when the store may have let go of it: while the bytes lie there, an entry of its own. The store
-   * goes on sharing out this one, and would not count a copy that it kept.
+   * Returns an entry that stays usable in later ticks, when the store may have freed the value: a new one if the bytes lie in the store. The store
+   * keeps sharing this entry, and would not count a copy of the bytes held in it.
    */
   apart (): Entry<V> {
     return this.#bytes === undefined ? new Entry<V>(this.bytes, this.tags, this.freshUntil, this.lease, this.demand) : this
   }
 
-  /** Makes it independent of its store. Done by the store when it lets go of an entry that it shares out. */
+  /** Makes the entry independent of its store. The store calls this before it drops a shared entry. */
   hold (): this {
     this.#bytes = this.bytes
     this.#demand = this.demand
@@ -204,9 +204,9 @@ export class Entry<V> {
 }
 
 /**
- * A decoded value, frozen as far as it can be, and its {@link freeze size}; undefined = it cannot be, and is for one reader.
+ * Freezes a decoded value as far as possible, and returns it with its {@link freeze size}; size undefined = it stays mutable, so only one reader may get it.
  *
- * @param isMutable - as is known of it
+ * @param isMutable - the value is already known to stay mutable
  */
 export function shareable<V> (value: V, isMutable = false): { value: V, size: number | undefined } {
   const size = freeze(value)
@@ -215,12 +215,12 @@ export function shareable<V> (value: V, isMutable = false): { value: V, size: nu
   return { value: shared, size: freeze(shared) }
 }
 
-// Nearly all that people change of a value is at its top: a list is sorted, and a framework adds a property. To copy that alone takes a fraction of a microsecond.
+// Callers mostly change only the top level of a value: they sort a list, or a framework adds a property. Copying only that level takes a fraction of a microsecond.
 
 /** 'whole' = it cannot be copied part by part. */
 interface Top { readonly kind: 'list' | 'list with names or holes' | 'object' | 'whole', readonly isLight: boolean }
 
-/** Parts up to which it takes a few microseconds at the most. An object with more is no row, but a table by some key. */
+/** Up to these sizes a copy takes a few microseconds at most. An object with more properties is a lookup table rather than a row. */
 const LIGHT_LIST = 10_000
 const LIGHT_OBJECT = 100
 
@@ -232,7 +232,7 @@ function topOf (value: object): Top {
   return { kind: parts === value.length ? 'list' : 'list with names or holes', isLight: parts <= LIGHT_LIST }
 }
 
-/** A value for one reader: its top is the reader's own, and other parts are frozen as they are for all. To make it one that can be shared costs more than to decode it, so a row is handed out as it comes. Throws what the codec throws. */
+/** Decodes a value for a single reader: the top level is its own, and deeper parts are frozen as for all readers. Making a row shareable costs more than decoding it, so a row is returned as decoded. Throws what the codec throws. */
 export function decodedForOne<V> (codec: Codec<V>, bytes: Uint8Array, isAnySize = true): V {
   const value = codec.decode(bytes)
   if (typeof value !== 'object' || ArrayBuffer.isView(value) || isRow(value)) return value
@@ -242,7 +242,7 @@ export function decodedForOne<V> (codec: Codec<V>, bytes: Uint8Array, isAnySize 
   return isAnySize || top.isLight ? copyOfTop(shared, top.kind) as V : shared
 }
 
-/** Whether it is an object with little in it, and nothing that others would have a part in. */
+/** Whether a value is a "row": a small plain object that holds only primitives and Dates. */
 function isRow (value: unknown): boolean {
   if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return false
   let parts = 0
@@ -280,10 +280,10 @@ class Row<V> {
   }
 }
 
-/** The top of a decoded value, for one reader. Dates in it are the reader's own as well. */
+/** Copies the top level of a decoded value for one reader. Dates at that level are the reader's own as well. */
 function copyOfTop (value: object, kind: Top['kind'] = topOf(value).kind): object {
   switch (kind) {
-    // of a frozen array, slice() takes ten times as long
+    // on a frozen array, slice() takes ten times as long
     case 'list': return [...value as unknown[]]
     case 'object': return { ...value }
     case 'whole': return value
@@ -295,16 +295,16 @@ function copyOfTop (value: object, kind: Top['kind'] = topOf(value).kind): objec
   }
 }
 
-// What an entry takes of the process. bench/memory.ts measures it; these are the formulas.
+// How much process memory an entry takes. bench/memory.ts measures it; these are the formulas.
 
 /**
  * The garbage collector lets its heap grow to several times what is alive in it before it collects. So
  * what lies on the heap is counted with this multiple; what lies outside of it, as it is.
  */
 const HEAP_FACTOR = 3
-/** The columns of a store, with what they are wider than needed, and the garbage of a load. */
+/** An entry's part of the store's columns, including their spare capacity, and the garbage of a load. */
 const ENTRY_BYTES = 115
-/** On the heap: a key that the arena does not take. */
+/** Heap overhead of a key that is not in the arena. */
 const UNPACKED_KEY_BYTES = 60
 /** A tag's string, its place in the list and in the index, and at worst a set of its own there. */
 const TAG_BYTES = 300
@@ -331,9 +331,9 @@ function decodedCost (size: number): number {
 // How often a value is asked for by other members, so that its owner can tell them whether a copy is
 // worth its place in their hot caches. Most keys of a long tail are asked for once and never again.
 
-/** Requests count half after this long. This and the threshold were chosen by bench/popular.ts. */
+/** A request counts half after this many milliseconds. This and the threshold were chosen by bench/popular.ts. */
 export const DEMAND_HALF_LIFE = 60_000
-/** A value is popular from this count on: with its second request within nine seconds, or at the third of some 48 s apart. */
+/** A value is popular from this count on: two requests within nine seconds reach it, and so do three about 48 s apart. */
 export const POPULAR_FROM = 1.9
 
 /** An exponentially decayed count: count(now) = count(when) · 2^−((now − when) / DEMAND_HALF_LIFE). */
@@ -356,19 +356,19 @@ export class Demand {
 }
 
 // Decoded values are shared by all readers of a process, so none of them may change one. The walk that
-// freezes a value measures it too: beside its encoded form, it is kept.
+// freezes a value also measures it, because it is kept in addition to its encoded form.
 
 const TWO_BYTE_LETTER = /[\u0100-\uffff]/
 const STRING_BYTES = 24
 /** An object with its first four properties, an array's two headers. */
 const OBJECT_BYTES = 56
 const SLOT_BYTES = 8
-/** A number that is no small integer has a place of its own. */
+/** V8 allocates a number that is not a small integer separately. */
 const NUMBER_BYTES = 16
 const DATE_BYTES = 112
-/** Of a typed array and its buffer. */
+/** Overhead of a typed array and its buffer. */
 const VIEW_BYTES = 200
-/** Names of properties that hold Dates. Beyond that, an object is no row but a table by some key. */
+/** Limit on distinct property names that get a Date getter. More names suggest a lookup table rather than rows. */
 const MAX_NAMES = 1_000
 const TIMES = Symbol('times')
 const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParams]
@@ -381,14 +381,14 @@ const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParam
  * without names; a number nothing beyond its slot, or NUMBER_BYTES; a typed array VIEW_BYTES and its length.
  *
  * @returns about how many bytes it takes, or undefined if somebody could still change it. Dates, Sets, Maps, URLs
- * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and who throws an Error may add to it. Typed arrays cannot
- * either, but are passed for frozen: to copy them for each reader would cost too much.
+ * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and code that throws an Error may add to it. Typed arrays cannot be frozen
+ * either, but count as frozen: copying them for each reader would cost too much.
  */
 export function freeze (value: unknown): number | undefined {
   return walk(value, undefined)
 }
 
-/** @param seen - what is around the value and beside it: a codec may bring cycles, and one part in many places */
+/** @param seen - objects already visited: a codec may return cycles, or the same object in many places */
 function walk (value: unknown, seen: Set<object> | undefined): number | undefined {
   if (typeof value === 'string') return STRING_BYTES + value.length * (TWO_BYTE_LETTER.test(value) ? 2 : 1)
   if (typeof value === 'number') return (value | 0) === value ? 0 : NUMBER_BYTES
@@ -405,13 +405,13 @@ function walk (value: unknown, seen: Set<object> | undefined): number | undefine
   const times = (value as Partial<Dated>)[TIMES]
   let size: number | undefined = OBJECT_BYTES
   const count = (name: string | undefined, part: unknown): void => {
-    // made for the first object in another one: flat values need none
+    // created at the first nested object: flat values need no Set
     if (seen === undefined && typeof part === 'object' && part !== null) seen = new Set([value])
     const partSize = walk(part, seen)
     size = size === undefined || partSize === undefined ? undefined : size + SLOT_BYTES + (name?.length ?? 0) + partSize
   }
   if (Array.isArray(value) && times === undefined) {
-    // passes over the holes, of which there may be billions
+    // forEach skips holes, of which there may be billions
     value.forEach(part => { count(undefined, part) })
   } else {
     for (const name of Object.keys(value)) count(name, times?.[name] ?? (value as Record<string, unknown>)[name])
@@ -419,10 +419,10 @@ function walk (value: unknown, seen: Set<object> | undefined): number | undefine
   return size
 }
 
-/** An object whose Dates are read from here. */
+/** An object whose Date getters read their timestamps from `TIMES`. */
 interface Dated { readonly [TIMES]: Readonly<Record<string, number>> }
 
-/** By name, so that rows of one kind keep one shape, and are as quick to read as others. */
+/** One getter per property name, so that rows of one kind keep one V8 shape and stay quick to read. */
 const getters = new Map<string, PropertyDescriptor>()
 
 function getterOf (name: string): PropertyDescriptor | undefined {
@@ -434,14 +434,14 @@ function getterOf (name: string): PropertyDescriptor | undefined {
   return getter
 }
 
-/** Has `console.log` show Dates instead of getters. */
+/** Makes `console.log` show Dates instead of getters. */
 const SHOWN: PropertyDescriptor = { value (this: object) { return Array.isArray(this) ? [...this as unknown[]] : { ...this } } }
 
 /**
- * Makes a value with Dates in its objects and arrays one that all readers may share: a Date cannot be frozen, so a getter takes its place that makes a new one
- * for whoever reads it. To copy a hundred rows for each reader would take a hundred times as long as a get.
+ * Makes a value that contains Dates shareable. A Date cannot be frozen, so each is replaced by a getter that returns a new Date
+ * on every read. Copying a hundred rows for each reader would take a hundred times as long as a get.
  *
- * @returns what takes the place of the value: new objects and arrays, the rest as it is
+ * @returns the replacement for the value: objects and arrays are new, the rest is unchanged
  */
 export function shareDates (value: unknown, seen = new Map<unknown, unknown>()): unknown {
   const isArray = Array.isArray(value)
@@ -451,7 +451,7 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
   const parts = value as Record<string, unknown>
   const names = Object.keys(parts)
   const hasDates = names.some(name => parts[name] instanceof Date)
-  // made anew, since to turn a property into a getter makes V8 keep the object as a slow table
+  // build a new object: turning a property into a getter makes V8 keep the object as a slow dictionary
   const shared = (isArray ? new Array(value.length) : {}) as Record<string, unknown>
   seen.set(value, shared)
   const times: Record<string, number> = Object.create(null) as Record<string, number>
@@ -463,7 +463,7 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
       Object.defineProperty(shared, name, getter)
     } else {
       const value = shareDates(part, seen)
-      // to set it would set the prototype
+      // assigning to `__proto__` would set the prototype
       if (name === '__proto__') Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })
       else shared[name] = value
     }

@@ -1,13 +1,13 @@
-// All that a member owns of a group, on its way to the one that is to have its place: written from where it lies, many values at a time. An object for each would cost more than to send it.
+// A member's own values of one group, while it sends them to the heir that will take its place. Batches are written straight from the arena: an object per value would cost more than sending it.
 
 import type { Memory } from './arena.js'
 
-/** Takes the values of one message. */
+/** Collects the values for one message. */
 export interface ValuePacker {
   /**
-   * Adds a value whose key and bytes lie in `keys` and `values`, each from a place on.
+   * Adds a value. Its key is in `keys` at `keyAt`, and its bytes are in `values` at `at`.
    *
-   * @returns false = there is no room; undefined = it does not take such a key
+   * @returns false = the message is full; undefined = the packer cannot write this key
    */
   add (keys: Memory, keyAt: number, keyLength: number, values: Memory, at: number, length: number, ttl: number, age: number, tags: readonly string[]): boolean | undefined
 }
@@ -19,11 +19,11 @@ interface Store {
 
 export class Estate {
   readonly #store: Store
-  /** The value used last first. */
+  /** Most recently used first. */
   readonly #slots: Int32Array
   readonly #serials: Uint32Array
   #next = 0
-  /** Places in these of values that were sent in vain. */
+  /** Indexes into `#slots` of values that must be sent again. */
   #again: number[] = []
 
   constructor (store: Store, slots: Int32Array, serials: Uint32Array) {
@@ -37,7 +37,7 @@ export class Estate {
     return this.#slots.length
   }
 
-  /** Writes the next values. @returns their places, in the order in which they were written */
+  /** Packs the next values. @returns their indexes in the estate, in the order written */
   fill (now: number, into: ValuePacker): number[] {
     const places: number[] = []
     const again = this.#again
@@ -62,7 +62,7 @@ export class Estate {
     return this.#store.pack(this.#slots[place] as number, this.#serials[place] as number, now, into)
   }
 
-  /** Values have arrived, but for those at some positions. @returns how many, and what they take here */
+  /** Records that the heir has received a batch, except the positions in `refused`. @returns how many values it took, and their cost here */
   given (places: readonly number[], refused: readonly number[]): { count: number, bytes: number } {
     const missing = new Set(refused)
     let [count, bytes] = [0, 0]
@@ -74,7 +74,7 @@ export class Estate {
     return { count, bytes }
   }
 
-  /** Values were sent in vain. */
+  /** Queues a batch to be sent again. */
   takeBack (places: readonly number[]): void {
     this.#again.push(...places)
   }

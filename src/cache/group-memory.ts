@@ -1,12 +1,12 @@
-// What one member holds of one group: values of its own, and guests, which other members own. Each guest is under a lease, and a value of this member's own is under none: see
-// lease.ts. All are stored, removed and reassigned in the same way. They lie in several stores, for some go before others when there is no room:
+// One member's values of one group: its own, and "guests", which other members own. Each guest is under a lease, and the member's own values have none: see
+// lease.ts. All are stored, removed and reassigned in the same way. They lie in several stores, because some are evicted before others:
 //
-//   handed over   waited here for its new owner, which has it now                  go first
-//   seconds       second copies of what this member owns if its owner dies
-//   heirlooms     what a member has that is about to stop, and whose place this one is to have
-//   hot           copies of what others own
+//   handed over   values that their new owner has received from here               evicted first
+//   seconds       second copies of values that this member will own if their owner dies
+//   heirlooms     values of a stopping member whose place this one will take
+//   hot           copies of values that others own
 //   stand-ins     loaded because the owner could not be asked, for a few seconds
-//   main          this member's own; and what was its own until the ring changed   goes last
+//   main          this member's own, and those it owned until the ring changed     evicted last
 
 import { MAX_STAND_INS, STAND_IN_TTL } from '../constants.js'
 import { Arena } from './arena.js'
@@ -22,7 +22,7 @@ import type { Bond, Fate, Lease, NewRing } from './lease.js'
 
 export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   clock: Clock
-  /** Each reader has a decoded value of its own; 'top': of a shared one, the top; 'light top': that, where it takes next to no time. */
+  /** true = each reader gets its own decoded value; 'top' = its own top level of a shared value; 'light top' = as 'top', but only if that copy is cheap. */
   clone?: Clone
   /** Main + hot. */
   maxBytes: number
@@ -32,39 +32,39 @@ export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   hot: false | { maxItems: number, ttl: number }
   /** 2 = this member has second copies, and has one made of each of its values. @default 1 */
   copies?: 1 | 2
-  /** Told of each new value of this member's own that is kept. */
+  /** Called for each new value that this member keeps as its owner. */
   onOwned?: ((key: string) => void) | undefined
-  /** Told of each value in main that is dropped for room. */
+  /** Called for each value that is evicted from main. */
   onDropped?: ((key: string, freshUntil: number) => void) | undefined
 }
 
 export type Clone = boolean | 'top' | 'light top'
 
 export interface Keep {
-  /** false when the key was removed meanwhile: the entry is for those who wait, not for the cache. */
+  /** false = the key was removed meanwhile: waiting callers get the entry, but it is not cached. */
   keep: boolean
 }
 
 export interface KeepUnder extends Keep {
-  /** Under which the entry may be served. */
+  /** The lease under which the entry may be served. */
   lease: Lease | undefined
 }
 
 export interface KeepInPlace extends KeepUnder {
-  /** The peer id of the owner, where there is no lease of its own. */
+  /** The owner's peer id, used when `lease` is undefined. */
   owner?: string | undefined
 }
 
-/** Taken off the use of second copies, so that they are the least used of all. */
+/** Subtracted from the last use of spare values, such as second copies, so that they are evicted before all others. */
 const FIRST_TO_GO = 2 ** 52
 /** As in groupcache: above the limit the hot cache gives way once it is larger than this part of the main cache. */
 const HOT_SHARE = 1 / 8
-/** A value is dear that took so many times as long to load as others of its group do, on average of so many; and not if nobody would notice. */
+/** A value is "dear" if its load took DEAR times the group's average over about LOADS_COMPARED loads, and more than MIN_DEAR. */
 const DEAR = 4
 const LOADS_COMPARED = 1_000
 /** Milliseconds. */
 const MIN_DEAR = 20
-/** Of what a cache may take: from there on it is full. */
+/** A cache counts as full above this fraction of its limit. */
 const NEARLY = 0.9
 
 export class GroupMemory<V> implements Tenant {
@@ -81,19 +81,19 @@ export class GroupMemory<V> implements Tenant {
   readonly #time: { uses: number }
   #arena: Arena
   #main!: EntryStore<V>
-  /** Becomes main as it is: to move its values one by one would hold everybody up. */
+  /** This whole store becomes main when this member inherits: moving its values one by one would block the process. */
   #heirlooms!: EntryStore<V>
   #hot: EntryStore<V> | undefined
   /** Kept even without a hot cache: if each get of a dead owner's key loaded, its successor would be overrun. */
   #standIns!: EntryStore<V>
   #seconds!: EntryStore<V>
   #handedOver!: EntryStore<V>
-  /** All of these, main last. */
+  /** All the stores above, main last. */
   #stores: ReadonlyArray<EntryStore<V>> = []
   #keepsSeconds = false
-  /** What became of values at the last change of the ring, by their lease before and their owner. */
+  /** The fates decided at the last change of the ring, by former lease and by new owner. */
   #fates: ReadonlyMap<Lease | undefined, ReadonlyMap<string | undefined, Fate>> = new Map()
-  /** Milliseconds that a load takes here. */
+  /** Average duration of a load, in milliseconds. */
   #usual = 0
   #loads = 0
   readonly #onOwned: GroupMemoryInit<V>['onOwned']
@@ -145,7 +145,7 @@ export class GroupMemory<V> implements Tenant {
     return new EntryStore({ arena: this.#arena, time: this.#time, maxItems: this.#mostHot, onEvict: () => { this.evictions++ } })
   }
 
-  /** Other settings hold from now on. What this member owns stays, copies go. */
+  /** Applies new settings. This member's own values stay; hot copies are dropped. */
   configure (init: Omit<GroupMemoryInit<V>, 'clock' | 'node' | 'onOwned' | 'onDropped'>): void {
     const { maxBytes, hot, codec, clone = false, copies = 1 } = init
     if (this.#keepsSeconds && copies === 1) this.#seconds.clear()
@@ -167,12 +167,12 @@ export class GroupMemory<V> implements Tenant {
     this.#stores = [this.#handedOver, this.#seconds, this.#heirlooms, ...this.#hot === undefined ? [] : [this.#hot], this.#standIns, this.#main]
   }
 
-  /** All values were loaded so much earlier. */
+  /** For tests: makes all values `ms` older. */
   age (ms: number): void {
     for (const store of this.#stores) store.age(ms)
   }
 
-  /** The group is no more. */
+  /** Frees all values and leaves the node's memory limit. */
   close (): void {
     this.clear()
     this.#node?.delete(this)
@@ -182,7 +182,7 @@ export class GroupMemory<V> implements Tenant {
     return Math.min(this.#maxBytes, this.#node?.maxBytes ?? Infinity)
   }
 
-  /** As much of that as is this group's part of what all groups of the node may take. */
+  /** This group's part of the node's limit, in proportion to what it holds now, and at most its own limit. */
   get share (): number {
     return this.#node === undefined ? this.#maxBytes : Math.min(this.#maxBytes, this.#node.maxBytes * this.allBytes / Math.max(1, this.#node.bytes))
   }
@@ -214,7 +214,7 @@ export class GroupMemory<V> implements Tenant {
     else store.evictOldest()
   }
 
-  /** What another member has as well, and nobody may ever ask for here. */
+  /** The first store with spare values: another member has them too, and maybe nobody will ask for them here. */
   get #spare (): EntryStore<V> {
     return [this.#handedOver, this.#seconds].find(({ items }) => items > 0) ?? this.#heirlooms
   }
@@ -243,13 +243,13 @@ export class GroupMemory<V> implements Tenant {
     return entry?.isFresh(now) === true ? entry : undefined
   }
 
-  /** Answers another member with a fresh value that this member owns, or owned until the ring changed, without an entry. @param isOwner - that member owns the key now @returns whether there is something that `found` takes */
+  /** Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without creating an entry. @param isOwner - the asker owns the key now @returns whether there is a value and `found` accepted it */
   answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
     return this.#main.answer(key, now, found, isOwner) || this.#handedOver.answer(key, now, found, isOwner) ||
       (isOwner && now < (this.#seconds.leaseOf(key)?.toldUntil ?? -Infinity) && this.#seconds.answer(key, now, found, isOwner))
   }
 
-  /** What comes of a value that is not stored. Throws what the codec throws. */
+  /** Decodes a value that is not stored. Throws what the codec throws. */
   decodeOnce (bytes: Uint8Array): V {
     if (this.#isCloned) return this.#codec.decode(new Uint8Array(bytes))
     return this.#ownTops === 'none' ? shareable(this.#codec.decode(bytes)).value : decodedForOne(this.#codec, bytes)
@@ -265,13 +265,13 @@ export class GroupMemory<V> implements Tenant {
     return this.#ownedOld(key, now, entry => this.#staleTimes.ifError(entry))
   }
 
-  /** A value of this member's own that is old, however old, for whoever renews it; and when it was loaded. */
+  /** This member's own value if it is stale, however old, and its load time: for the caller that renews it. */
   outdated (key: string, now: number): { entry: Entry<V>, since: number } | undefined {
     const entry = this.#main.get(key)
     return entry === undefined || entry.lease !== undefined || entry.isFresh(now) ? undefined : { entry, since: this.#main.sinceOf(key) as number }
   }
 
-  /** A fresh guest that may be served: a copy, what was loaded here in place of the owner, or was this member's own until a moment ago. */
+  /** A fresh guest that may be served: a hot copy, a stand-in, or a value that this member owned until the ring changed. */
   copy (key: string, now: number): Entry<V> | undefined {
     const copy = freshIn(this.#hot, key, now) ?? freshIn(this.#standIns, key, now)
     if (copy !== undefined || this.#main.guests + this.#handedOver.items === 0) return copy
@@ -279,20 +279,20 @@ export class GroupMemory<V> implements Tenant {
     return moved?.lease !== undefined && moved.isFresh(now) ? moved : undefined
   }
 
-  /** A fresh value that this member owns, or owned until the ring changed, for the member that owns it now: no lease counts. */
+  /** A fresh value that this member owns, or owned until the ring changed, to give to its present owner. Leases are ignored. */
   forOwner (key: string, now: number): Entry<V> | undefined {
     const entry = this.#main.get(key) ?? this.#handedOver.get(key)
     if (entry === undefined || now < entry.freshUntil) return entry
-    // nobody renews it here
+    // this member will not renew a stale guest
     if (entry.lease !== undefined) for (const store of [this.#main, this.#handedOver]) store.delete(key)
     return undefined
   }
 
   /**
-   * A fresh second copy, or what waits for its new owner, unless its owner may have removed it without a word.
+   * A fresh second copy, or a value that waits for its new owner, unless the owner may have removed it without telling this member.
    *
-   * @param owner - undefined = whoever it was
-   * @param isTold - the others have just told what was removed since {@link knownUntil}
+   * @param owner - undefined = any owner
+   * @param isTold - the other members have just reported all removals since {@link knownUntil}
    */
   second (key: string, now: number, { owner, isTold = false }: { owner?: string | undefined, isTold?: boolean } = {}): Entry<V> | undefined {
     const store = this.#storeOfGuest(key, owner)
@@ -300,7 +300,7 @@ export class GroupMemory<V> implements Tenant {
     return found === undefined || now >= found.freshUntil ? undefined : new Entry<V>(ownBytes(found.bytes), found.tags, found.freshUntil)
   }
 
-  /** See {@link Lease.knownUntil}; of what {@link second} brings. −Infinity = there is none. */
+  /** {@link Lease.knownUntil} of the value that {@link second} would return. −Infinity = there is none. */
   knownUntil (key: string, owner: string | undefined): number {
     return this.#storeOfGuest(key, owner)?.leaseOf(key)?.knownUntil ?? -Infinity
   }
@@ -317,7 +317,7 @@ export class GroupMemory<V> implements Tenant {
     return this.#main.guests > 0 && this.#main.leaseOf(key) !== undefined
   }
 
-  /** Whether there is anything of a key that its new owner may ask for, however it is kept. */
+  /** Whether this member has a value that the key's new owner may ask for, fresh or not. */
   has (key: string): boolean {
     return this.#main.has(key) || this.#handedOver.has(key) || this.hasSecond(key)
   }
@@ -330,12 +330,12 @@ export class GroupMemory<V> implements Tenant {
     return this.#hot?.has(key) === true
   }
 
-  /** Decodes what has come for the reader who waits for it. Throws what the codec throws. */
+  /** Decodes a received value in advance for the reader that waits for it. Throws what the codec throws. */
   readAhead (entry: Entry<V>): void {
     entry.readAhead(this.#codec, this.#isCloned ? 'copy' : this.#ownTops === 'none' ? 'shared' : 'own top')
   }
 
-  /** The decoded value of an entry. What it takes is counted for as long as it is kept. Throws what the codec throws. */
+  /** Decodes an entry, and counts the decoded value's memory while it is kept. Throws what the codec throws. */
   decode (key: string, entry: Entry<V>): V {
     if (this.#isCloned) return entry.copy(this.#codec)
     if (entry.plain !== undefined) return entry.plain
@@ -367,7 +367,7 @@ export class GroupMemory<V> implements Tenant {
     return entry === undefined ? undefined : { where: 'hot', entry }
   }
 
-  /** What this member has as an owner; see {@link EntryStore.survey}. */
+  /** Surveys the main store; see {@link EntryStore.survey}. */
   survey (largest: number, sample: number): ReturnType<EntryStore<V>['survey']> {
     return this.#main.survey(largest, sample)
   }
@@ -383,7 +383,7 @@ export class GroupMemory<V> implements Tenant {
   storeOwned (key: string, content: Content, { keep }: Keep): Entry<V> {
     const now = this.#clock.now()
     const freshUntil = now + content.ttl
-    // how much it is asked for belongs to the key, not to one of its values
+    // demand belongs to the key, so the new value inherits it
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, undefined, this.#main.demandOf(key))
     if (!keep) return entry
     this.remove(key)
@@ -397,7 +397,7 @@ export class GroupMemory<V> implements Tenant {
     return this.#storeUnder(lease, keep && lease !== undefined ? this.#hot : undefined, key, content, this.#hotTtl)
   }
 
-  /** Stores what was loaded in place of the owner. @param lease - none when the owner is known to be dead */
+  /** Stores a value that was loaded in place of its owner. @param lease - none when the owner is known to be dead */
   storeStandIn (key: string, content: Content, { keep, lease, owner = '' }: KeepInPlace): Entry<V> {
     const store = keep ? this.#standIns : undefined
     if (lease !== undefined || store === undefined) return this.#storeUnder(lease, store, key, content, STAND_IN_TTL)
@@ -405,7 +405,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #storeUnder (lease: Lease | undefined, store: EntryStore<V> | undefined, key: string, content: Content, maxTtl: number): Entry<V> {
-    // what is not kept and has no end needs no look at the clock
+    // a value that is not stored and never expires needs no clock read
     if (store === undefined && content.ttl === Infinity) return new Entry<V>(content.bytes, content.tags, Infinity, lease)
     const now = this.#clock.now()
     if (store === undefined || content.ttl <= 0 || lease?.isRunning(now) === false) return new Entry<V>(content.bytes, content.tags, now + content.ttl, lease)
@@ -416,48 +416,48 @@ export class GroupMemory<V> implements Tenant {
     return entry
   }
 
-  // ---- what other members are to have ----
+  // ---- values for other members ----
 
-  /** A fresh value that this member owns, or owned until the ring changed, as another one is sent it. */
+  /** A fresh value that this member owns, or owned until the ring changed, in the form for sending. */
   toSend (key: string): SentValue | undefined {
     const now = this.#clock.now()
     const found = this.#main.look(key)
     return found === undefined || now >= found.freshUntil ? undefined : { key, bytes: found.bytes, tags: found.tags, ttl: found.freshUntil - now, age: Math.max(0, now - found.since) }
   }
 
-  /** Keys of fresh values, the one used last first. @param isMoved - those that wait for their new owners, else this member's own; `bytes` counts all that one takes @param heir - see {@link estate}: what it has and owns now is left out */
+  /** Keys of fresh values, most recently used first; `bytes` is the entry's whole cost. @param isMoved - list values that wait for new owners, otherwise this member's own @param heir - see {@link estate}: skips values that the heir has received and now owns */
   * keys (isMoved: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
     if (isMoved && this.#main.guests === 0) return
     const now = this.#clock.now()
     for (const { key, cost } of this.#main.byUse(now, isMoved, heir)) yield { key, bytes: cost }
   }
 
-  /** All fresh values of this member's own, for the one that is to have its place. */
+  /** This member's own fresh values, for the heir that will take its place on the ring. */
   estate (): Estate {
     return this.#main.estate(this.#clock.now())
   }
 
-  /** The heir has the value of a key. @returns what it takes here; 0 = the heir had it before */
+  /** Records that the heir has the value of a key. @returns the entry's cost; 0 = the heir had it already */
   bequeathed (key: string): number {
     return this.#main.bequeathedKey(key)
   }
 
-  /** The heir has nothing any more. */
+  /** Forgets which values the heir has. */
   disinherit (): void {
     this.#main.disinherit()
   }
 
-  /** Keys of fresh values that no other member has taken, the one used last first. */
+  /** Keys of all fresh values in main, most recently used first. */
   * left (): Generator<{ key: string }> {
     for (const { key, freshUntil } of this.#main.byUse(this.#clock.now())) if (freshUntil > this.#clock.now()) yield { key }
   }
 
-  /** Values that wait for their new owners; some may be old by now. */
+  /** Number of values that wait for their new owners; some may be stale by now. */
   get moved (): number {
     return this.#main.guests
   }
 
-  /** Where the keys of fresh values are on the ring that wait here for `owner`, or that it has taken: a member that has just joined may have to drop what it has. */
+  /** Ring positions of the fresh values that wait here for `owner`, or that it has already taken: a member that has just joined may have to drop what it has. */
   movedTo (owner: string): number[] {
     const places: number[] = []
     for (const store of [this.#main, this.#handedOver]) store.addPlacesOf(owner, this.#clock.now(), places)
@@ -469,7 +469,7 @@ export class GroupMemory<V> implements Tenant {
     return this.#main.hasFreshGuest(this.#clock.now())
   }
 
-  /** The new owner of a key has its value. It stays here for members that have not heard of the change, or ask the former owner for a moment longer. @param isForLong - this member does not stop @returns the bytes that it took */
+  /** Records that a key's new owner has its value. The value stays here for members that have not heard of the change, or still ask the former owner. @param isForLong - this member is not stopping @returns the bytes that the value took in main */
   handedOver (key: string, isForLong: boolean): number {
     if (!isForLong) return this.#main.costOf(key)
     if (!this.isMoved(key)) return 0
@@ -481,12 +481,12 @@ export class GroupMemory<V> implements Tenant {
     return bytes - this.#main.bytes
   }
 
-  /** Nobody asks any more for what new owners have. */
+  /** Drops the values that their new owners have received, once nobody asks for them here. */
   dropHandedOver (): void {
     this.#handedOver.clear()
   }
 
-  /** Keeps the second copy of another member's value, if there is room beside all that is not one. @param isHeir - this member is to have the place of that one */
+  /** Stores a second copy of another member's value, if it fits without evicting values that this member serves. @param isHeir - this member will take the sender's place */
   storeSecond ({ key, bytes, tags, ttl, age }: SentValue, bond: Bond, isHeir = false): void {
     const store = isHeir ? this.#heirlooms : this.#seconds
     store.delete(key)
@@ -510,7 +510,7 @@ export class GroupMemory<V> implements Tenant {
     for (const store of this.#stores) store.delete(key)
   }
 
-  /** Marks a value of this member's own as old, and forgets all others of the key. */
+  /** Marks this member's own value of a key as stale, and forgets any guest with that key. */
   expire (key: string): void {
     for (const store of this.#stores) store.expire(key, this.#clock.now())
   }
@@ -529,7 +529,7 @@ export class GroupMemory<V> implements Tenant {
     for (const store of this.#stores) store.clear()
   }
 
-  /** The same of nothing but copies of what other members own. */
+  /** Removals that affect only the hot cache. */
   readonly copies = {
     remove: (key: string): void => { this.#hot?.delete(key) },
     removeTagged: (tag: string): void => { for (const key of this.#hot?.keysTagged(tag) ?? []) this.#hot?.delete(key) },
@@ -538,10 +538,10 @@ export class GroupMemory<V> implements Tenant {
 
   // ---- changes of the ring ----
 
-  /** To be called at every change of the ring, with it. What becomes of each guest, its lease says. What this member does not own any more waits for its new owner. */
+  /** Call at every change of the ring. Each guest's lease decides its fate. Values that this member no longer owns wait for their new owner. */
   reassign (ring: NewRing): void {
     const now = this.#clock.now()
-    // of all that are under one lease and go the same way
+    // values with the same lease and the same new owner share one fate
     const fates = new Map<Lease | undefined, Map<string | undefined, Fate>>()
     const fateOf = (owner: string | undefined, lease: Lease | undefined): Fate => {
       let ofLease = fates.get(lease)
@@ -555,7 +555,7 @@ export class GroupMemory<V> implements Tenant {
     }
     this.#fates = fates
     const byPlace: Fates = { ofAll: () => undefined, ownerAt: place => ring.ownerAt(place), of: fateOf }
-    // copies are kept only from the owner of their keys, and values become this member's own only by the ring: so their leases say whose they were
+    // hot copies come only from a key's owner, and only the ring makes a value this member's own: so in hot and main the lease tells the former owner
     const byOwner: Fates = {
       ...byPlace,
       ofAll: lease => {
@@ -572,7 +572,7 @@ export class GroupMemory<V> implements Tenant {
     }
   }
 
-  /** This member may have the place now of one that has brought it all that it had. @returns whether these values are its own now */
+  /** Makes the heirlooms the main store, if main is empty and this member now owns them all. @returns whether it did */
   #inherit (fates: Fates): boolean {
     const main = this.#heirlooms
     if (main.items === 0 || this.#main.items > 0 || !main.areAllInherited(fates)) return false
@@ -583,13 +583,13 @@ export class GroupMemory<V> implements Tenant {
     return true
   }
 
-  /** This member has got in touch with a new owner: what it has of that one's values may be answered with as long as it lasts. */
+  /** Call after making contact with a new owner. The leases of its values pick up that contact, so they may be served while it lasts. */
   inTouch (): void {
     const now = this.#clock.now()
     for (const ofLease of this.#fates.values()) for (const fate of ofLease.values()) if (typeof fate === 'object') fate.isRunning(now)
   }
 
-  /** The ring has been quiet for so long that nobody comes for moved values any more. @param isSecond - whether this member is to have the second copy of a key */
+  /** Drops moved values once the ring has been stable for so long that nobody will fetch them. @param isSecond - whether this member should have the second copy of a key */
   endTakeOver (isSecond: (key: string) => boolean): void {
     this.#handedOver.clear()
     this.#fates = new Map()
@@ -600,7 +600,7 @@ export class GroupMemory<V> implements Tenant {
   #ownedOfAnyAge (key: string, now: number): Entry<V> | undefined {
     const entry = this.#main.get(key)
     if (entry === undefined || entry.lease !== undefined) return undefined
-    // what is too old to be served stays for whoever renews it
+    // a value that is too old to serve stays stored, for the caller that renews it
     return now < entry.freshUntil || now < entry.freshUntil + this.#staleTimes.longest(entry) ? entry : undefined
   }
 
@@ -610,7 +610,7 @@ export class GroupMemory<V> implements Tenant {
     return entry !== undefined && now >= entry.freshUntil && now < entry.freshUntil + within(entry) ? entry : undefined
   }
 
-  /** Stores an entry, unless it alone is larger than the cache. The one that was there is gone in any case. */
+  /** Stores an entry, unless it alone is larger than the cache. The key's previous entry is deleted either way. */
   #store (store: EntryStore<V>, key: string, entry: Entry<V>, since = this.#clock.now(), isDear = false): void {
     store.delete(key)
     const cost = entry.cost(key)
@@ -629,7 +629,7 @@ export class GroupMemory<V> implements Tenant {
     return isDear
   }
 
-  /** Makes room for a decoded value. It is dropped if all others would have to go for it. */
+  /** Makes room for a decoded value, or drops it if it would evict all other values. */
   #keepDecoded (store: EntryStore<V>, key: string, entry: Entry<V>): void {
     const room = store === this.#main ? this.capacity * (1 - HOT_SHARE) : Math.max(this.#maxBytes - this.bytes, this.bytes * HOT_SHARE)
     if (entry.cost(key) > room) {
@@ -639,7 +639,7 @@ export class GroupMemory<V> implements Tenant {
     this.#makeRoom(0, entry)
   }
 
-  /** @param decoded - what room is made for, if it is a decoded value: then others go before values, which would have to be loaded again */
+  /** @param decoded - the entry whose decoded value needs the room. Other decoded values are then dropped before entries, which would have to be loaded again */
   #makeRoom (bytes: number, decoded?: Entry<V>): void {
     while (this.allBytes + bytes > this.#maxBytes) {
       if (this.#dropSpare()) continue
@@ -673,14 +673,14 @@ export interface Content {
   age?: number
 }
 
-/** A value as one member sends it to another that is to have it. Its bytes are to be used up in this tick. */
+/** A value as one member sends it to another. Its bytes are valid in this tick only. */
 export interface SentValue extends Readonly<Content> {
   readonly key: string
   /** Milliseconds since it was loaded. */
   readonly age: number
 }
 
-// For how long after its ttl a value is of use: what the group's options say of all, or of each.
+// How long after its ttl a value may be served. The group's options give one time for all values, or a function of the value.
 
 export interface StaleTimesInit<V> {
   codec: Codec<V>
@@ -692,9 +692,9 @@ export interface StaleTimesInit<V> {
 
 export class StaleTimes<V> {
   readonly #init: StaleTimesInit<V>
-  /** Nothing is ever served that is old: no value needs to be looked into. */
+  /** Stale values are never served, so no value has to be decoded to check. */
   readonly isNone: boolean
-  /** Of any value. */
+  /** The longest time that any value can get; Infinity if a function decides. */
   readonly most: number
 
   constructor (init: StaleTimesInit<V>) {
@@ -715,7 +715,7 @@ export class StaleTimes<V> {
     return this.isNone ? 0 : Math.max(this.whileRevalidate(entry), this.ifError(entry))
   }
 
-  /** A function that fails is no reason to hand out what is old. */
+  /** If the user's function throws, the stale value is not served. */
   #of (option: number | StaleFor<V>, entry: Entry<V>): number {
     if (typeof option === 'number') return option
     try {

@@ -1,32 +1,32 @@
-// Under what a member keeps a value that another one owns. A lease says until when the value may be served, and what becomes of it when its key goes to another
-// owner. What has no lease is this member's own.
+// A member keeps a value that another member owns under a lease. The lease says until when the value may be served, and what happens to it when its key gets another
+// owner. A value without a lease is this member's own.
 //
-//   Lease        copies, from the owner or loaded in its place: contact with the owner
-//   HandedLease  the same, once the key has gone to another owner: contact with both
+//   Lease        copies, from the owner or loaded in its place: need contact with the owner
+//   HandedLease  such copies, after the key got another owner: need contact with both owners
 //   HeirLease    loaded because the owner is dead
 //   MovedLease   this member's own until the ring changed: waits for its new owner
 //   Bond         second copies, for when their owner dies
 
 import { LEASE, STAND_IN_TTL } from '../constants.js'
 
-/** What becomes of a value when the ring changes: it stays under this lease, is this member's own from now on, or goes. */
+/** What happens to a value when the ring changes: it is kept under the given lease, becomes this member's own, or is dropped. */
 export type Fate = Lease | 'own' | 'gone'
 
 /**
- * A lease lives on the contact with one member. That member does not let a removal count as done while
- * a lease of its own is running whose holder has not confirmed; so a copy under a running lease is not
- * one that was removed. Copies hold on to their lease, and the read path compares one number.
+ * A lease lasts while this member is in contact with one other member. That member does not finish a removal until
+ * each holder has confirmed it or its lease has ended. So a copy under a running lease has not
+ * been removed. Each copy points to its lease, and a get compares one number.
  */
 export class Lease {
   /** The peer id of the member. */
   readonly peer: string
   /** {@link Clock.now} when this contact began. */
   readonly since: number
-  /** {@link Clock.now} at which it ends. Only ever moved on while it is running: what has lapsed stays so. */
+  /** {@link Clock.now} at which the lease ends. Only a running lease is extended: a lapsed one stays lapsed. */
   until: number
-  /** Until then somebody holds copies under it, so contact is worth a ping. */
+  /** Copies depend on this lease until then, so pings keep the contact alive. */
   neededUntil = 0
-  /** `until` when it was ended. */
+  /** The value of `until` before `end()` was called. */
   #promisedUntil = -Infinity
 
   constructor (peer: string, until: number) {
@@ -39,17 +39,17 @@ export class Lease {
     return now < this.until
   }
 
-  /** @param until - while `now` is before it, contact is kept up */
+  /** @param until - keep the contact alive until this time */
   need (until: number): void {
     if (until > this.neededUntil) this.neededUntil = until
   }
 
-  /** {@link Clock.now} up to when the member lets no removal count as done that this node has not confirmed: also where contact has ended before. */
+  /** Until this {@link Clock.now}, the peer finishes no removal without this member's confirmation, even if the contact ended earlier. */
   get toldUntil (): number {
     return Math.max(this.until, this.#promisedUntil)
   }
 
-  /** {@link Clock.now} up to when nothing under it was removed for certain, as far as this member has not heard of it. */
+  /** This member has certainly heard of the peer's removals up to this {@link Clock.now}. */
   get knownUntil (): number {
     return this.toldUntil - LEASE
   }
@@ -60,13 +60,13 @@ export class Lease {
     this.until = -Infinity
   }
 
-  /** What becomes of the values under it whose key `owner` owns now. To be called at every change of the ring. */
+  /** Decides the fate of this lease's values whose keys `owner` owns now. Call at every change of the ring. */
   fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     return owner === this.peer ? this : HandedLease.to(owner, this, ring, now) ?? 'gone'
   }
 }
 
-/** Lease of values that were loaded because their owner is dead. It ends by itself. Who inherits a key from the dead one keeps its value: nobody else can have removed it. */
+/** Lease of values that were loaded because their owner is dead. Nothing renews it. If this member inherits the key, it keeps the value: nobody else can have removed it. */
 export class HeirLease extends Lease {
   constructor (owner: string, now: number) {
     super(owner, now + STAND_IN_TTL)
@@ -79,17 +79,17 @@ export class HeirLease extends Lease {
 }
 
 /**
- * An owner that cannot tell others of a removal waits for a lease from the last change of its ring on. Half of it is for the news to travel:
- * contact that has begun by then has begun before anything can have been removed without a word.
+ * An owner that cannot tell a member of a removal waits for one lease, counted from the last change of its ring. Half of that is allowed for news of the change to travel.
+ * So a contact that begins within this time begins before the owner can have finished a removal without telling this member.
  */
 const UNHEARD = LEASE / 2
 
-/** What there is with the member that owns a key since the ring changed. */
+/** This member's contact with a key's new owner, after a change of the ring. */
 class NewOwnerContact {
   readonly #owner: string
   readonly #changedAt: number
   readonly #ring: NewRing
-  /** Once contact has begun in time. */
+  /** Set if the contact began within `UNHEARD` of the change. */
   lease: Lease | undefined
 
   constructor (owner: string, ring: NewRing, now: number) {
@@ -105,8 +105,8 @@ class NewOwnerContact {
 }
 
 /**
- * Lease of values that were this member's own until the ring changed. They wait for their new owner. Meanwhile they are as good as copies of its values, where contact with it has
- * lasted from the beginning, so that no removal can have passed this member by.
+ * Lease of values that this member owned until the ring changed. They wait for their new owner. Meanwhile they may be served like copies, if contact with the new owner has
+ * lasted since the change, so that this member cannot have missed a removal.
  */
 export class MovedLease extends Lease {
   readonly #changedAt: number
@@ -128,9 +128,9 @@ export class MovedLease extends Lease {
   }
 
   /**
-   * A value whose key comes back is this member's own again, where it was told of all removals meanwhile. Else it goes: somebody else may have loaded and removed it. A value goes as well where the last owner may have removed it without a
-   * word: 1. B owns the key; 2. it is removed, and B cannot tell this member; 3. C owns it, and would take the old value over from here. If B has died, as one of many on a machine, the
-   * others know what it has removed, and the value stays unless they tell of that.
+   * If a key returns to this member, it keeps the value only if it was told of all removals meanwhile: another member may have loaded and removed it. The value is also dropped if the last owner may have removed it
+   * unnoticed: 1. B owns the key; 2. it is removed, and B cannot tell this member; 3. C owns it, and would take the old value over from here. If B has died, as one of many on a machine, the
+   * other members know what it removed, and the value stays unless they report its removal.
    */
   override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if ((owner ?? NOBODY) === this.peer) return this
@@ -146,12 +146,12 @@ export class MovedLease extends Lease {
 const NOBODY = ''
 
 /**
- * What second copies of one owner's values are kept under: one contact with the owner after the other. Before the next one counts, the owner was asked what was
- * removed since the one before it.
+ * Lease of the second copies of one owner's values. It spans successive contacts with the owner. Before a new contact counts, this member asks the owner what was
+ * removed since the previous one.
  */
 export class Bond extends Lease {
   under: Lease
-  /** The owner is gone, and whether it had removed anything without a word: undefined = that has not been found out. */
+  /** Set once the owner is gone: true = the other members have reported all its removals; false = the copies cannot be trusted; undefined = not known yet. */
   isSafe: boolean | undefined
 
   constructor (under: Lease) {
@@ -164,50 +164,50 @@ export class Bond extends Lease {
   }
 
   /**
-   * Copies whose owner owns their key no more are this member's own, whoever owns the key now, as if this member had owned it for a moment: the new owner may come for them. It has
-   * them from the owner before it, unless that one dies first.
+   * When the owner loses a key, the second copy becomes this member's own, whoever owns the key now, as if this member had owned it for a moment. So the new owner can fetch it here. It normally
+   * gets the value from the former owner, unless that one dies first.
    */
   override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if (owner === this.peer) return this
     if (now < this.toldUntil) return 'own'
-    // the others are being asked
+    // keep the copies while the other members are asked for the owner's removals
     return this.isSafe === undefined && !ring.members.includes(this.peer) ? this : 'gone'
   }
 }
 
-/** Who owns what, and the contact there is with them. */
+/** The ring after a change, and this member's contacts with the others. */
 export interface NewRing {
   readonly self: string
-  /** Ids. */
+  /** Peer ids. */
   readonly members: readonly string[]
-  /** @param place - of keys on the ring: their hash32 */
+  /** @param place - a position on the ring: the hash32 of a key */
   ownerAt (place: number): string | undefined
-  /** By member, who owns all keys now that it owned since values were last reassigned. Missing = its keys may have gone different ways. */
+  /** Maps a member to the one member that now owns all keys it has owned since the last reassignment. Missing = its keys may have gone to several. */
   readonly heirs: ReadonlyMap<string, string>
-  /** Contact of this member with another one, while it lasts. */
+  /** This member's present lease from another member, if any. */
   lease (id: string): Lease | undefined
-  /** Whether a process is no member any more, be it by its own word or because it is dead. One that the user has removed may live on. */
+  /** Whether a process has left the cluster or died. False for one that the user removed, which may still run. */
   hasLeft (id: string): boolean
-  /** Whether the others have told this member of all that was removed since a time; undefined = they are going to be asked. */
+  /** Whether the other members have reported all removals since a time; undefined = they are yet to be asked. */
   isTold (since: number): boolean | undefined
 }
 
-/** Earlier owners of a key that may still remove it. With more, its copies go. */
+/** Limit on a key's former owners that may still remove it. Beyond it, the key's copies are dropped. */
 const MAX_EARLIER = 4
 
 /**
- * What copies are kept under whose keys went to another owner. Two members can remove them now: the new owner, and the former one, which may not have heard of the change. So there has to
- * be contact with both, and with the new owner alone once the former one has left.
+ * Lease of copies whose keys got another owner. Two members can remove them now: the new owner, and the former one, which may not have heard of the change. So this member needs
+ * contact with both, or with the new owner alone once the former one has left.
  *
- * That holds for an owner that was killed, too, though contact with it has ended before the ring changes: 1. the owner dies; 2. it is off the ring while it would still have had to wait
- * for this member, so it has finished no removal without a word; 3. the new owner, with which there is contact by then, tells this member of the next ones. Else each member would ask for all its hot keys of that owner at once.
+ * This also holds for an owner that was killed, although contact with it ends before the ring changes: 1. the owner dies; 2. it is off the ring while it would still have had to wait
+ * for this member, so it has finished no removal unnoticed; 3. the new owner, which this member is in contact with by then, tells it of later removals. Otherwise all members would fetch all their hot keys of that owner again at once.
  */
 class HandedLease extends Lease {
   readonly #ring: NewRing
   readonly #present: NewOwnerContact
   #earlier: readonly Lease[]
 
-  /** @param earlier - what the copies were kept under until now @returns nothing where they may be removed without a word to this member */
+  /** @param earlier - the copies' lease until now @returns undefined if this member could miss a removal of the copies */
   static to (owner: string | undefined, earlier: Lease, ring: NewRing, now: number): Lease | undefined {
     if (owner === undefined) return undefined
     const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
@@ -220,7 +220,7 @@ class HandedLease extends Lease {
     return lease
   }
 
-  /** Whether copies are cut off by nothing but the loss of their owner. @param all - contacts with the members that may have removed them */
+  /** Whether the only broken contact is with the owner, which left before it could finish a removal unnoticed. @param all - contacts with the members that may have removed the copies */
   static #outlives (earlier: Lease, all: readonly Lease[], ring: NewRing, now: number): boolean {
     const isInTime = (lease: Lease): boolean => lease.peer === earlier.peer && now < lease.toldUntil
     return ring.hasLeft(earlier.peer) && all.some(isInTime) && all.every(lease => isInTime(lease) || lease.isRunning(now))
@@ -234,7 +234,7 @@ class HandedLease extends Lease {
     if (owner !== ring.self) this.#present.isRunning(now)
   }
 
-  /** With all who may remove the values. */
+  /** The contacts with all members that may remove the values. */
   get #all (): readonly Lease[] {
     return this.#present.lease === undefined ? this.#earlier : [this.#present.lease, ...this.#earlier]
   }
@@ -242,7 +242,7 @@ class HandedLease extends Lease {
   override isRunning (now: number): boolean {
     if (this.peer !== this.#ring.self && !this.#present.isRunning(now)) return false
     if (this.#earlier.every(lease => lease.isRunning(now))) return true
-    // who has left removes nothing any more; and what it removed before, it has told this member, or it would have had to wait
+    // a member that has left removes nothing more. It told this member of its earlier removals, or it would still have had to wait
     const hasLeft = (lease: Lease): boolean => !lease.isRunning(now) && now < lease.toldUntil && this.#ring.hasLeft(lease.peer)
     this.#earlier = this.#earlier.filter(lease => !hasLeft(lease))
     return this.#earlier.every(lease => lease.isRunning(now))

@@ -1,43 +1,43 @@
-// One limit for all groups of a process. What goes first is as in one group, in whichever it is: see entry-store.ts.
+// One memory limit for all groups of a process. Entries are evicted across groups in the same order as within one group: see entry-store.ts.
 
 import { Arena } from './arena.js'
 
 /** Which entries are to go next: copies of other members' values, new entries, or any but new ones. */
 export type Going = 'copies' | 'new' | 'others'
 
-/** What this needs of a group. */
+/** A group, as NodeMemory sees it. */
 export interface Tenant {
-  /** All that it holds. */
+  /** Bytes in all of the group's stores. */
   readonly allBytes: number
   /** Bytes that new entries take beyond their share; below 0 = they have room left. */
   readonly newExcess: number
-  /** The same of copies. */
+  /** Bytes that hot copies take beyond their share. */
   readonly hotExcess: number
-  /** {@link NodeMemory.uses} when that was last used which is to go next of these; Infinity = there is none. Below 0 for what goes before all these. */
+  /** {@link NodeMemory.uses} at the last use of the next entry of this kind to evict; Infinity = there is none. Below 0 = a spare value, which is evicted before all others. */
   nextUse (going: Going): number
-  /** Drops that. */
+  /** Evicts the entry that `nextUse` refers to. */
   evictNext (going: Going): void
-  /** Lets go of all that it holds, without freeing it in the arena that it had, and uses this one from now on. */
+  /** Drops all entries without freeing them in the old arena, and uses `arena` from now on. */
   beginAnew (arena: Arena): void
 }
 
-/** Of the memory that the process may take. The rest is for its own work, and for what the garbage collector has not come to. */
+/** The default limit, as a fraction of the process's memory. The rest is for the application, and for garbage that is not collected yet. */
 const SHARE = 1 / 4
 
 export class NodeMemory {
-  /** Values of all groups lie in the same blocks: forty groups would leave forty times as many half empty. */
+  /** All groups share one arena: forty arenas would leave forty times as many blocks half empty. */
   arena: Arena
   /** Counts up with each value that is stored: a clock that costs a hit nothing. */
   uses = 0
   readonly #tenants = new Set<Tenant>()
   readonly #given: number | undefined
   readonly #available: number
-  /** What each group was given by name. */
+  /** The `maxBytes` that the user set for each group, by group name. */
   readonly #reserved = new Map<string, number>()
   #allReserved = 0
 
   /**
-   * @param maxBytes - undefined = a quarter of what is available, and never less than groups were given by name
+   * @param maxBytes - undefined = a quarter of `available`, or the sum of the groups' own limits if that is more
    * @param available - bytes that the process may take
    */
   constructor (maxBytes: number | undefined, available: number) {
@@ -56,7 +56,7 @@ export class NodeMemory {
     return sum
   }
 
-  /** A group is given so much of its own, or nothing any more: a limit that nobody has set gives way. */
+  /** Records a group's own `maxBytes`; 0 = it has none. The default limit grows to cover the sum. */
   reserve (group: string, bytes = 0): void {
     this.#allReserved += bytes - (this.#reserved.get(group) ?? 0)
     if (bytes === 0) this.#reserved.delete(group)
@@ -79,13 +79,13 @@ export class NodeMemory {
   }
 
   /**
-   * @param bytes - that are to be stored
-   * @param before - what was used later stays
+   * @param bytes - the size of the entry to be stored
+   * @param before - only entries last used before this are evicted
    * @returns whether there is room
    */
   makeRoom (bytes: number, before = Infinity): boolean {
     while (this.bytes + bytes > this.maxBytes) {
-      // counted over all groups: one that is asked for new keys only would hold on to a share of its room for them
+      // summed over all groups: otherwise a group that is asked only for new keys would keep a share of its room for them
       let [newExcess, hotExcess] = [0, 0]
       for (const tenant of this.#tenants) {
         newExcess += tenant.newExcess

@@ -1,4 +1,4 @@
-// The codec of a store, which keeps values as others have written them. How that is it learns with the first value; one of the codecs here reads it as well.
+// The codec of a store, which keeps values as other members encoded them. It learns the format from the first value, and can decode it if it is a built-in one.
 
 import { DEFAULT_FORMAT } from '../constants.js'
 import { bytes, formatOf, json } from './built-in.js'
@@ -6,19 +6,19 @@ import { messagePack } from './message-pack.js'
 import type { Codec } from '../interface/group.js'
 
 export class AnyCodec implements Codec<unknown> {
-  /** Names how values are written here; '' = that is not known yet, or has no name. */
+  /** The format of the stored values; '' = not known yet, or it has no name. */
   format = ''
   readonly #isExpected: (format: string) => boolean
-  /** Undefined once values come that are written in another way than any here. */
+  /** Undefined if no built-in codec has the format. */
   #codec: Codec<unknown> | undefined = messagePack<unknown>()
   #isDecided = false
 
-  /** @param isExpected - whether those write so that load the group */
+  /** @param isExpected - whether the members that load the group use this format */
   constructor (isExpected: (format: string) => boolean = () => true) {
     this.#isExpected = isExpected
   }
 
-  /** Whether a value can be kept that was written so. The first one decides. */
+  /** Whether a value in this format can be kept. The first expected format is adopted. */
   takes (format: string): boolean {
     if (!this.#isDecided && this.#isExpected(format)) this.#decide(format)
     return this.#isDecided && format === this.format

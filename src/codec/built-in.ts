@@ -10,30 +10,30 @@ import type { Tell } from './kinds.js'
 interface Traits {
   /** Names how values are written. */
   readonly format: string
-  /** `encode`, which also says what became of instances of classes. */
+  /** Like `encode`, but also reports how instances of classes were converted. */
   readonly telling: ((value: never, tell: Tell) => Uint8Array) | undefined
 }
 
-/** By their `encode`: whoever puts another one in its place has another codec. */
+/** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
 const known = ofProcess('codecs', () => new WeakMap<object, Traits>())
 
 const encodeOf = (codec: object): object => Reflect.get(codec, 'encode') as object
 const traitsOf = (codec: object): Traits | undefined => known.get(encodeOf(codec))
 
-/** Marks a codec that writes into memory of its own for each value: to copy that once more takes as long as to encode it. @returns it */
+/** Marks a codec as built in. It encodes each value into fresh memory, which saves a copy that takes as long as encoding. @returns the codec */
 export function builtIn<V> (format: string, codec: Codec<V>, telling?: (value: V, tell: Tell) => Uint8Array): Codec<V> {
   known.set(encodeOf(codec), { format, telling })
   return codec
 }
 
-/** Marks `copy` as `codec` is, whose methods it has. @returns it */
+/** Gives `copy`, which has the methods of `codec`, the same mark. @returns `copy` */
 export function markAs<V> (codec: Codec<V>, copy: Codec<V>): Codec<V> {
   const traits = traitsOf(codec)
   if (traits !== undefined) known.set(encodeOf(copy), traits)
   return copy
 }
 
-/** How a codec writes values: by the name that its maker gave it, where it is none of ours; '' = it has none. */
+/** A codec's format: the built-in name, or else the name that its author gave it; '' = it has none. */
 export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
@@ -43,7 +43,7 @@ export function encodeWith<V> (codec: Codec<V>, value: V, tell: Tell): Uint8Arra
   return telling === undefined ? codec.encode(value) : telling(value, tell)
 }
 
-/** Whether what a codec encoded is all of its memory, and nobody else's. */
+/** Whether the encoded bytes fill their buffer, and nobody else holds it. */
 export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
   const format = traitsOf(codec)?.format
   // messagePack() never returns a view. V8 keeps short bytes on its heap until somebody asks for their buffer, which takes longer than to encode them
@@ -51,16 +51,16 @@ export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
 }
 
 /**
- * Memory that short values share when they are handed out, as Node's own short Buffers do: one of its own for each costs five times as much, most of it in
- * garbage collection. Nothing is written over in it.
+ * A buffer that short values share when they are handed out, as Node's own short Buffers do. A buffer for each costs five times as much, mostly in
+ * garbage collection. Its bytes are never overwritten.
  */
 export class SharedBytes extends ArrayBuffer {
-  /** The most that one has. */
+  /** The largest size of such a buffer. */
   static readonly SIZE = 8 * 1024
 
   constructor (size = SharedBytes.SIZE) {
     super(size)
-    // whoever gave one value away to another thread would take the others along
+    // transferring one value to another thread would empty all the others
     markAsUntransferable(this)
   }
 }
@@ -68,7 +68,7 @@ export class SharedBytes extends ArrayBuffer {
 /** Longer values have memory of their own. */
 const MAX_SHARING_BYTES = SharedBytes.SIZE / 8
 
-/** The part of its buffer from which on a value is left in it. */
+/** A value that fills at least this fraction of its buffer is not copied out of it. */
 const WHOLE_FROM = 0.9
 
 /** Bytes as they are. The value is copied in and shared out: readers must not write to it. */
@@ -77,12 +77,12 @@ export function bytes (): Codec<Uint8Array> {
   return builtIn('bytes', {
     encode (value) {
       if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${show(value)}`)
-      // not slice(): that of a Buffer shares its memory
+      // not slice(): on a Buffer it shares the memory
       return new Uint8Array(value)
     },
     decode (encoded) {
       const { buffer, length } = encoded
-      // a view would keep all of its buffer alive; what is the whole of one is a cached value, or, but for a head, came in alone
+      // a view would keep its whole buffer alive. Bytes that (nearly) fill theirs are a cached value, or arrived alone behind a frame's head
       return (length <= MAX_SHARING_BYTES && buffer instanceof SharedBytes) || length >= buffer.byteLength * WHOLE_FROM ? encoded : pool.copy(encoded)
     }
   })
@@ -106,7 +106,7 @@ class Pool {
   }
 }
 
-/** JSON as UTF-8. What JSON cannot say at all (undefined, functions, BigInt, cycles) is refused. */
+/** JSON as UTF-8. Values that JSON cannot express at all (undefined, functions, BigInt, cycles) are refused. */
 export function json<V> (): Codec<V> {
   return builtIn('json', {
     encode (value) {

@@ -1,22 +1,22 @@
 // The kinds of values that MessagePack has no form for. Each travels as an array that begins with the byte 0xc1, which
-// MessagePack never uses, and the name of its kind: who does not know that refuses the value instead of misreading it.
-// docs/protocol.md lists them. What structuredClone keeps is kept. An instance of a class becomes what its toJSON says, else its data.
+// MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value instead of misreading it.
+// docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class becomes the result of its toJSON, or else its data.
 
 import { C1, addExtension } from 'msgpackr'
 import { types } from 'node:util'
 
-/** Says what became of an instance of a class. */
+/** Receives a note on how an instance of a class was converted. */
 export type Tell = (what: string) => void
 
 const MAX_DEPTH = 500
 const ERRORS: Readonly<Record<string, ErrorConstructor>> = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError }
-/** What a class does rather than what it holds. */
+/** Marks a function or symbol inside an instance of a class: it is skipped. */
 const LEFT_OUT = Symbol('left out')
 const WAY_OUT = 'return plain data from the loader, or give the group a codec'
 
 /**
- * msgpackr writes -0 as 0. An own kind would be refused by members that know none, and -0 is what Math.round(-0.2) brings, so it is written as the double
- * that it is. The type never travels: it only has to be one that no byte can be.
+ * msgpackr writes -0 as 0. Members that know no kinds would refuse a kind for it, and -0 is common (Math.round(-0.2)), so it is written as a plain
+ * double. The extension type is never sent: it only has to be a number that no byte can be.
  */
 class MinusZero {}
 const MINUS_ZERO = new MinusZero()
@@ -30,36 +30,36 @@ addExtension({
   }) as unknown as () => Uint8Array
 })
 
-/** A value as MessagePack can write it. @throws TypeError that names what holds no data, and where it is */
+/** Converts a value into a form that MessagePack can write. @throws TypeError that names a part that holds no data, and where it is */
 export function toPlain (value: unknown, tell: Tell): unknown {
   return new Writer(tell).write(value)
 }
 
-/** Undoes {@link toPlain}, in place where it can. @throws TypeError for what no member of good will sends */
+/** Undoes {@link toPlain}, in place where it can. @throws TypeError for input that no honest member sends */
 export function fromPlain (value: unknown): unknown {
   return new Reader().read(value)
 }
 
 const BYTE_ORDER_MARK = 0xfeff
 
-/** Whether a text comes back as it is. The decoder of msgpackr in JavaScript drops a mark at the beginning. */
+/** Whether a string survives encoding unchanged. msgpackr's JavaScript decoder drops a leading byte order mark. */
 export function isPlainText (text: string): boolean {
   return text.isWellFormed() && text.charCodeAt(0) !== BYTE_ORDER_MARK
 }
 
-/** Levels from which on objects may be among themselves. */
+/** From this depth on, the writer checks whether it visits the same objects over and over. */
 const TANGLED = 8
-/** Objects that are written until it is looked whether they are the same again and again, and as many more. */
+/** The writer alternates: it counts this many deep objects, then records this many to see how many are distinct. */
 const MANY = 500_000
 
 class Writer {
   readonly #tell: Tell
   #written = 0
   readonly #lately = new Set<object>()
-  /** The objects around the value that is being written, as they were. A part that is one of them is named by its place here. */
+  /** The original ancestors of the value that is being written. A circular reference is written as an index into this. */
   readonly #around: object[] = []
   readonly #path: string[] = []
-  /** Of the objects around, how many are instances of a class. What they do is left out; what a plain object does is refused. */
+  /** How many ancestors are instances of a class. Inside one, functions and symbols are skipped; elsewhere they are refused. */
   #instances = 0
 
   constructor (tell: Tell) {
@@ -99,7 +99,7 @@ class Writer {
     return written
   }
 
-  /** A part is written wherever there is a link to it. Of fifteen objects that all link to each other there are more ways through than can ever be written. */
+  /** Refuses tangled values. An object is written once for each path to it, and fifteen objects that all link to each other have more paths than can ever be written. */
   #count (value: object): void {
     if (this.#around.length < TANGLED) return
     const turn = ++this.#written % (2 * MANY)
@@ -109,7 +109,7 @@ class Writer {
     this.#lately.clear()
   }
 
-  /** What has no parts that would have to be looked at. */
+  /** Writes an object that has no parts to visit, such as a Date; undefined = it is not such an object. */
   #whole (value: object): unknown {
     if (ArrayBuffer.isView(value)) return this.#view(value)
     if (types.isDate(value)) return this.#as('Date', value, new Date(value.getTime()))
@@ -138,7 +138,7 @@ class Writer {
     if (!Array.isArray(value)) return this.#named(value, Object.keys(value))
     const names = Object.keys(value)
     this.#as('Array', value, undefined)
-    // what is no index comes last
+    // Object.keys lists named properties after the indexes
     if (names.length === value.length && (names.length === 0 || names.at(-1) === String(value.length - 1))) return this.#list(value)
     return [C1, 'list', value.length, ...this.#entries(value, names)]
   }
@@ -176,7 +176,7 @@ class Writer {
     return written
   }
 
-  /** With its own properties, as far as they are data: those of a failed request hold the request, its socket and all. */
+  /** Writes an error with those of its own properties that are data: the error of a failed request may hold the request and its socket. */
   #error (error: Error): unknown {
     const { name, message, stack } = error
     this.#as(name, error, undefined)
@@ -215,7 +215,7 @@ class Writer {
     return written
   }
 
-  /** Tells of an instance of a class that extends a kind which is kept. */
+  /** Reports an instance of a subclass of a supported type, which comes back as that type. */
   #as<T> (kind: string, value: object, written: T): T {
     const name = classOf(value)
     if (name !== kind && name !== 'Object') this.#tell(`${this.#where()} is an instance of ${name}: callers get ${/^[AEIOU]/.test(kind) ? 'an' : 'a'} ${kind}`)
@@ -240,7 +240,7 @@ function isError (value: object): value is Error {
   return types.isNativeError(value) || value instanceof Error
 }
 
-/** Of whatever realm. */
+/** Recognises plain objects of any realm. */
 function isPlainObject (value: object): boolean {
   const prototype = Object.getPrototypeOf(value) as object | null
   return prototype === null || Object.getPrototypeOf(prototype) === null
@@ -248,7 +248,7 @@ function isPlainObject (value: object): boolean {
 
 function classOf (value: object): string {
   const { constructor } = value as { constructor?: unknown }
-  // bundlers number what they rename
+  // bundlers add a suffix like $1 to classes that they rename
   return typeof constructor === 'function' && constructor.name !== '' ? constructor.name.replace(/\$\d*$/, '') : 'a class'
 }
 
@@ -269,7 +269,7 @@ function noData (value: object): string | undefined {
 }
 
 class Reader {
-  /** The objects around the value that is being read, as they will be. */
+  /** The decoded ancestors of the value that is being read, for circular references. */
   readonly #around: object[] = []
 
   read (value: unknown): unknown {
@@ -317,7 +317,7 @@ class Reader {
     throw foreign()
   }
 
-  /** A text, as a whole or as the kind of those that are not well-formed. */
+  /** Reads a string, written either plainly or as the kind 'text'. */
   #text (written: unknown): string {
     const text = this.read(written)
     if (typeof text !== 'string') throw foreign()
@@ -341,14 +341,14 @@ function bytesOf (value: unknown): Buffer {
   return Buffer.from(value.buffer, value.byteOffset, value.byteLength)
 }
 
-/** Of a kind that this process has, and MessagePack does not know. */
+/** Rebuilds a typed array that msgpackr does not know, if this version of Node.js has it. */
 function viewOf (value: unknown, name: unknown): unknown {
   const Kind = name === 'Float16Array' ? (globalThis as Record<string, unknown>)[name] as new (buffer: ArrayBufferLike) => unknown : undefined
   if (Kind === undefined) throw new TypeError(`there is no ${String(name)} in this version of Node.js`)
   return new Kind(new Uint8Array(bytesOf(value)).buffer)
 }
 
-/** Leaves room for nothing that is not there: to set a length makes V8 reserve its memory. */
+/** Sets an array's length without allocating its holes: assigning `length` makes V8 reserve the memory. */
 function setLength (array: unknown[], length: unknown): void {
   if (typeof length !== 'number' || length < array.length) throw foreign()
   if (length === array.length) return

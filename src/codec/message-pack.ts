@@ -9,13 +9,13 @@ import type { Tell } from './kinds.js'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024
-/** Of what is looked through at once; kinds.ts says what is nested deeper than it allows. */
+/** Depth limit of the quick check. Deeper values go to kinds.ts, which reports the error. */
 const MAX_DEPTH = 500
 
 /**
  * MessagePack. What `structuredClone` keeps comes back as it went in: plain data, BigInts, Dates, Maps, Sets, Errors, regular
- * expressions, typed arrays, circular references; Buffers and URLs as well. An instance of a class comes back as what its `toJSON` says,
- * else as a plain object with its data. What holds no data, like a function or a socket, is refused with a TypeError that says where it is.
+ * expressions, typed arrays, circular references; Buffers and URLs as well. An instance of a class comes back as the result of its `toJSON`,
+ * or else as a plain object with its data. Anything that holds no data, like a function or a socket, is refused with a TypeError that says where it is.
  *
  * Records are off: they would make a value depend on the ones before it. So are msgpackr's references: a few hostile bytes could make a value
  * that takes ages to walk.
@@ -24,19 +24,19 @@ export function messagePack<V> (): Codec<V> {
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const packr = new Packr(options)
   const encode = (value: V, tell: Tell = () => {}): Uint8Array => {
-    // JSON writes the digits 0 to 9 as the same byte: a member that reads JSON would take 53 for 5
+    // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
     const plain = isPlain(value, 0) ? value : toPlain(value, tell)
-    // packr's own buffer is written over by the next value. Without that it would hand out views of
+    // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
     let encoded: Uint8Array
     try {
       encoded = new Uint8Array(packr.pack(plain, RESET_BUFFER_MODE))
     } catch {
-      // an object has more than 65,535 properties: to count those of each first takes a third longer
+      // an object has more than 65,535 properties. This mode is not the default, because counting properties first takes a third longer
       encoded = new Uint8Array(new Packr({ ...options, variableMapSize: true }).pack(plain))
     }
-    // it grew with the value, and would stay like that
+    // packr's buffer grew for this value, and would never shrink
     if (encoded.byteLength > MAX_KEPT_BUFFER) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_BUFFER))
     return encoded
   }
@@ -49,10 +49,10 @@ export function messagePack<V> (): Codec<V> {
   }, encode)
 }
 
-/** Short values are copied here and read from here: for any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than to read a row. */
+/** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */
 const desk = Buffer.alloc(1_024)
 
-/** Hands msgpackr a Buffer, so that it makes Buffers of what was one. */
+/** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
 function unpack (packr: Packr, bytes: Uint8Array): unknown {
   const { length } = bytes
   if (length === 0 || length > desk.length) return packr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
@@ -69,13 +69,13 @@ function isDigit (value: unknown): value is number {
   return typeof value === 'number' && value >= 48 && value <= 57 && Number.isInteger(value)
 }
 
-/** What MessagePack gives back as it is, in this realm. */
+/** Prototypes of this realm whose instances msgpackr returns unchanged. */
 const WHOLE = new Set<unknown>([
   Date, RegExp, ArrayBuffer, DataView, Buffer, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array, Float64Array,
   BigInt64Array, BigUint64Array
 ].map(({ prototype }) => prototype as unknown))
 
-/** Whether msgpackr writes all of a value as it is. Nearly always, so nothing else is looked at here: no path, and no copy. */
+/** Whether msgpackr can write the whole value as it is. That is nearly always so, which is why this check tracks no path and makes no copy. */
 function isPlain (value: unknown, depth: number): boolean {
   switch (typeof value) {
     case 'number': return value !== 0 || !Object.is(value, -0)
@@ -106,7 +106,7 @@ function isPlainObject (value: object, depth: number): boolean {
   return WHOLE.has(prototype)
 }
 
-/** Whether msgpackr has read plain data only: else there are kinds of our own in it, or what no member of good will sends. */
+/** Whether msgpackr decoded plain data only. Otherwise the value has kinds of our own, or something that no honest member sends. */
 function isPlainlyRead (value: unknown): boolean {
   if (typeof value === 'function') return false
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return true

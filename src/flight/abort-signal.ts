@@ -1,12 +1,12 @@
-// How callers stop waiting: by a signal, which many calls may share, or, within the cache, by what costs less.
+// How callers stop waiting: by an AbortSignal, which many calls may share, or, inside the cache, by the cheaper Abortable.
 
 import { AbortError } from '@libp2p/interface'
 import { setMaxListeners } from 'node:events'
 
 /**
- * Calls `listener` when a caller's signal aborts, if the caller has a signal. Not for a signal that has aborted already.
+ * Calls `listener` when the signal aborts, if there is a signal. It is never called for a signal that has aborted already.
  *
- * @returns stops listening
+ * @returns a function that stops listening
  */
 export function onAbortOf (signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return () => {}
@@ -34,11 +34,11 @@ export async function untilAborted<T> (signal: AbortSignal | undefined, work: Pr
   }
 }
 
-/** The signals that each signal of {@link firstOf} is made of: they live for as long as it does. */
+/** Keeps the source signals alive for as long as the signal that {@link firstOf} made of them. */
 const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
 
 /**
- * Aborts with the first of `signals` that does. In place of AbortSignal.any(), which on Node 20 and 22 lets go of them: an AbortSignal.timeout() that
+ * Aborts when the first of `signals` does. Replaces AbortSignal.any(), which on Node 20 and 22 does not keep them alive: an AbortSignal.timeout() that
  * nobody else holds is collected before its time, and its waiters wait for ever (nodejs/node#57736).
  */
 export function firstOf (...signals: readonly AbortSignal[]): AbortSignal {
@@ -53,13 +53,13 @@ function shareable (signal: AbortSignal): void {
   try {
     setMaxListeners(0, signal)
   } catch {
-    // not one of Node's, which does not count them
+    // not Node's own AbortSignal, so nothing counts its listeners
   }
 }
 
 /** A caller that may stop asking. An AbortSignal would do, but costs more than a whole remote get should. */
 export interface Abortable {
-  /** Calls back once, at once when it has been aborted already. */
+  /** Calls back once; immediately if the caller has aborted already. */
   whenAborted (callback: (reason: Error) => void): void
 }
 

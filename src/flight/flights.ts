@@ -1,4 +1,4 @@
-// Single-flight: the flights of one group, at most one per key that can be joined.
+// Single-flight: a "flight" is one load that all callers of a key share. A group has at most one joinable flight per key.
 
 import { AbortError, TimeoutError } from '@libp2p/interface'
 import { KeyColumn, KeyIndex } from '../tables/slots.js'
@@ -8,23 +8,23 @@ import type { GetOptions } from '../interface/group.js'
 import type { Abortable } from './abort-signal.js'
 
 export class Flights<T> implements Waiters {
-  /** Those who wait for any of them. */
+  /** Number of waiters, over all flights. */
   waiting = 0
-  /** Counts what took flights off their keys, whether or not there were any: what was asked for before, without a flight, is not to be kept after it. */
+  /** Counts each detach, even if it found no flight. A value that was requested without a flight must not be kept if this has changed since. */
   changes = 0
-  /** Those who waited for one that failed. */
+  /** Number of waiters whose flight failed. */
   disappointed = 0
   readonly #clock: Clock
-  /** All that have not settled, the detached ones included. */
+  /** All flights that have not settled, including detached ones. */
   readonly #flying = new Places<Flight<T>>()
-  /** Their places, by key. */
+  /** Maps a key to the place of its joinable flight in `#flying`. */
   readonly #joinable = new KeyIndex(new KeyColumn())
-  /** Taken off their keys because a tag was removed which their results may have. Kept if they have not, and nobody asked anew. */
+  /** Flights that cannot be joined because a tag was removed while they ran. A result is still kept if it lacks the tag and no newer flight has started. */
   readonly #aside = new Map<string, Set<Flight<T>>>()
   readonly #waits: { add (ms: number): void } | undefined
   onGivenUp: Waiters['onGivenUp']
 
-  /** @param waits - told how long those took that have a {@link Flight.timedFrom} */
+  /** @param waits - receives the duration of each flight that has a {@link Flight.timedFrom} */
   constructor (clock: Clock, waits?: { add (ms: number): void }) {
     this.#clock = clock
     this.#waits = waits
@@ -50,7 +50,7 @@ export class Flights<T> implements Waiters {
   start (key: string, run: Run<T>): Flight<T> {
     const flight = new Flight<T>(key, this.#clock, this, this.#onEnd)
     const place = flight.place = this.#flying.take(flight)
-    // a value that was asked for later is not to be replaced by one that was asked for before, which no removal would reach any more
+    // detach older flights: their results must not overwrite the newer one, and no removal would reach them any more
     const before = this.get(key)
     if (before !== undefined) before.detached = true
     this.#detachAside(key)
@@ -76,7 +76,7 @@ export class Flights<T> implements Waiters {
     for (const key of this.keys()) this.detach(key)
   }
 
-  /** As {@link detach} for each flight whose result turns out to have the tag; nobody joins any, for nobody knows yet. */
+  /** As {@link detach} for each flight whose result turns out to have the tag. The tags are not known yet, so no running flight can be joined. */
   detachTagged (tag: string): void {
     this.changes++
     for (const key of this.#joinable.keys()) {
@@ -105,7 +105,7 @@ export class Flights<T> implements Waiters {
     if (this.#aside.size > 0) this.#leaveAside(key, flight)
   }
 
-  /** Takes the flight off its key. */
+  /** Makes the key's flight unjoinable, without marking it as detached. */
   #ground (key: string): void {
     const place = this.#joinable.find(key)
     if (place !== undefined) this.#joinable.delete(place)
@@ -125,13 +125,13 @@ export class Flights<T> implements Waiters {
 
 export interface WaitOptions extends GetOptions {
   /**
-   * On whose behalf one waits: when it is aborted, one leaves. Nobody listens to the answer then, so
-   * that it is not ended at once.
+   * The caller on whose behalf this waits. When it aborts, the waiter leaves the flight. Nobody listens to the promise then, so
+   * it is not rejected at once.
    */
   caller?: Abortable | undefined
 }
 
-/** Told what becomes of several flights, in the tick in which it does. `tag` says which one. */
+/** Receives the outcomes of several flights, each in the tick in which it settles. `tag` says which flight. */
 export interface Listener<T> {
   landed (tag: number, value: T): void
   failed (tag: number, err: unknown): void
@@ -140,11 +140,11 @@ export interface Listener<T> {
 /** How many wait for the flights of a group, all of them together. */
 export interface Waiters {
   waiting: number
-  /** Told when one of them leaves for its timeout or its signal. */
+  /** Called when a waiter leaves because of its timeout or its signal. */
   onGivenUp?: ((reason: Error) => void) | undefined
 }
 
-/** Runs until its promise settles, or, where it returns none, until it says {@link Flight.land} or {@link Flight.fail} itself. */
+/** Does a flight's work. It returns a promise, or returns nothing and calls {@link Flight.land} or {@link Flight.fail} itself. */
 export type Run<T> = (flight: Flight<T>) => Promise<T> | undefined
 
 /**
@@ -155,37 +155,37 @@ export class Flight<T> implements Abortable {
   /** The key was removed meanwhile, or nobody waits any more: the result is not kept. */
   detached = false
   readonly key: string
-  /** Where it is among the others. */
+  /** This flight's index in the `Places` of its group. */
   place = -1
-  /** {@link Clock.now} from when on its value comes from elsewhere than from the owner of the key; see group/own-loads.ts. */
+  /** {@link Clock.now} at which the flight turned to a source other than the key's owner; see group/own-loads.ts. */
   strayedAt: number | undefined
-  /** Its value is made by whoever has claimed the key, and not by the loader; see group/claims.ts. */
+  /** The caller that claimed the key makes the value, not the loader; see group/claims.ts. */
   isClaimed = false
-  /** What it brings counts for the get that began it, which may have been counted before; see group/cache-group.ts. */
+  /** Whether the outcome counts in the statistics. False if the get that started the flight was counted before; see group/cache-group.ts. */
   isCounted = true
-  /** {@link Clock.now} when it began, if it is one of those that are timed. */
+  /** {@link Clock.now} at which the flight began, if it is timed. */
   timedFrom: number | undefined
-  /** The owner that could not be asked, where the value is loaded here in its place. */
+  /** The owner that could not be asked, if this member loads the value in its place. */
   inPlaceOf: string | undefined
   readonly #clock: Clock
   readonly #onEnd: (flight: Flight<T>) => void
   readonly #all: Waiters
   /** Tags that were removed meanwhile: a result that has one is not kept. */
   #removedTags: Set<string> | undefined
-  /** The first to ask for it; the others are in `#cancellation`. */
+  /** The first abort callback; further ones are in `#cancellation`. */
   #whenAborted: ((reason: Error) => void) | undefined
   #cancellation: Cancellation | undefined
   #abortedWith: Error | undefined
   #waiters = 0
   #outcome: { value: T } | { failure: unknown } | undefined
-  /** Made when the first one waits by promise. */
+  /** Created when the first waiter needs a promise. */
   #shared: PromiseWithResolvers<T> | undefined
   #listener: Listener<T> | undefined
   #tag = 0
-  /** Those after the first one. */
+  /** The listeners after the first one. */
   #listeners: Array<{ listener: Listener<T>, tag: number }> | undefined
 
-  /** @param onEnd - the flight has settled or was aborted; called once */
+  /** @param onEnd - called once, when the flight settles or is aborted */
   constructor (key: string, clock: Clock, all: Waiters, onEnd: (flight: Flight<T>) => void) {
     this.key = key
     this.#clock = clock
@@ -199,7 +199,7 @@ export class Flight<T> implements Abortable {
     else (this.#cancellation ??= new Cancellation()).whenAborted(callback)
   }
 
-  /** @throws the reason when the flight was aborted; to be asked after each wait for something slow */
+  /** @throws the reason if the flight was aborted; call this after each slow wait */
   throwIfAborted (): void {
     if (this.#abortedWith !== undefined) throw this.#abortedWith
   }
@@ -209,7 +209,7 @@ export class Flight<T> implements Abortable {
     this.#removedTags.add(tag)
   }
 
-  /** Nothing was removed meanwhile that it might have been. Of a failure there are no tags to go by. */
+  /** Whether no removal can have affected this flight. A failure has no tags to check, so any removed tag counts. */
   get isUntouched (): boolean {
     return !this.detached && this.#removedTags === undefined
   }
@@ -219,7 +219,7 @@ export class Flight<T> implements Abortable {
     return !this.detached && (this.#removedTags === undefined || !tags.some(tag => this.#removedTags?.has(tag)))
   }
 
-  /** It has landed, or failed. */
+  /** Whether the flight has landed or failed. */
   get isOver (): boolean {
     return this.#outcome !== undefined
   }
@@ -233,9 +233,9 @@ export class Flight<T> implements Abortable {
     return this.#waiters
   }
 
-  // ---- what becomes of it ----
+  // ---- the outcome ----
 
-  /** Takes off. Apart from the constructor, so that `run` may find the flight it is of. */
+  /** Starts the work. Separate from the constructor, so that the flight is registered before `run` looks for it. */
   launch (run: Run<T>): void {
     let work: Promise<T> | undefined
     try {
@@ -246,12 +246,12 @@ export class Flight<T> implements Abortable {
     if (work !== undefined) this.follow(work)
   }
 
-  /** Becomes what becomes of `work`. */
+  /** Settles the flight with the outcome of `work`. */
   follow (work: Promise<T>): void {
     work.then(value => { this.land(value) }, (err: unknown) => { this.fail(err) })
   }
 
-  /** Has no effect on one that has ended. */
+  /** Resolves the flight, unless it has ended. */
   land (value: T): void {
     if (this.#outcome !== undefined) return
     this.#outcome = { value }
@@ -261,7 +261,7 @@ export class Flight<T> implements Abortable {
     for (const { listener, tag } of this.#listeners ?? []) listener.landed(tag, value)
   }
 
-  /** Has no effect on one that has ended. */
+  /** Rejects the flight, unless it has ended. */
   fail (failure: unknown): void {
     if (this.#outcome !== undefined) return
     this.#outcome = { failure }
@@ -276,7 +276,7 @@ export class Flight<T> implements Abortable {
     this.#onEnd(this)
   }
 
-  /** Ends the flight for all who wait. What it still brings is not kept: no removal reaches it any more. */
+  /** Ends the flight for all waiters. A late result is not kept, because removals no longer reach it. */
   abort (reason: Error): void {
     this.detached = true
     if (this.#abortedWith === undefined) {
@@ -292,13 +292,13 @@ export class Flight<T> implements Abortable {
   /** Waits for the result, for as long as `options` say. */
   wait (options?: WaitOptions): Promise<T> {
     this.#arrive()
-    // who need not be told that it has left needs no race
+    // without a signal or a timeout, the waiter needs no rejection of its own, so no race
     if (options?.signal !== undefined || options?.timeout !== undefined) return this.#waitOrLeave(options)
     options?.caller?.whenAborted(() => { this.leave() })
     return this.#result
   }
 
-  /** Waits without a promise: `listener` is told, at once where it has ended already. */
+  /** Waits without a promise: calls `listener` when the flight ends, or at once if it has ended. */
   tell (listener: Listener<T>, tag: number): void {
     this.#arrive()
     if (this.#outcome !== undefined) {
@@ -312,7 +312,7 @@ export class Flight<T> implements Abortable {
     }
   }
 
-  /** Goes on for nobody in particular; what becomes of it is told to `onFailure` alone. */
+  /** Keeps the flight running without a caller. Only `onFailure` hears if it fails. */
   goOn (onFailure: (err: unknown) => void): void {
     this.#arrive()
     this.#result.catch(onFailure)
@@ -323,7 +323,7 @@ export class Flight<T> implements Abortable {
     if (this.#outcome === undefined) this.#all.waiting++
   }
 
-  /** One that waits does not any more. */
+  /** Removes one waiter. The last one to leave aborts the flight. */
   leave (): void {
     this.#waiters--
     if (this.#outcome !== undefined) return
@@ -363,7 +363,7 @@ export class Flight<T> implements Abortable {
     const listenNoMore = onAbortOf(signal, onAbort)
     if (signal?.aborted === true) onAbort()
     try {
-      // the last to leave ends the flight, which is not why it left
+      // `left` comes first: the last waiter to leave aborts the flight, but must be rejected with its own reason
       return await Promise.race([left.promise, this.#result])
     } finally {
       isOver = true
@@ -373,15 +373,15 @@ export class Flight<T> implements Abortable {
   }
 }
 
-/** Each waiter handles its own rejection; with none left there is nobody to tell. */
+/** Rejects without an unhandled rejection: each waiter handles its own, and there may be none left. */
 function rejectQuietly<T> ({ promise, reject }: PromiseWithResolvers<T>, failure: unknown): void {
   promise.catch(() => {})
   reject(failure)
 }
 
 /**
- * Things that come and go, under small numbers that are used again. Not a Map or a Set, for the reason that is in
- * tables/slots.ts: some 7 kB for each load were kept until the next full collection.
+ * Holds short-lived objects under small, reused indexes. Not a Map or a Set, for the reason given in
+ * tables/slots.ts: those keep some 7 kB per load until the next full collection.
  */
 export class Places<T extends object> {
   readonly #things: Array<T | undefined> = []
@@ -408,7 +408,7 @@ export class Places<T extends object> {
     this.#unused.push(place)
   }
 
-  /** All of them, as they are now. */
+  /** A snapshot of all objects. */
   all (): T[] {
     return this.#things.filter(thing => thing !== undefined)
   }

@@ -1,8 +1,8 @@
-// Columns: numbers by slot, outside the garbage collector's heap, and how they become longer while gets go on.
+// Columns are typed arrays indexed by slot, outside the garbage collector's heap. This file grows them without holding up gets.
 
 export type Column = Float64Array | Float32Array | Int32Array | Uint8Array | Uint16Array | Uint32Array
 
-/** What was in a column, in a longer one. */
+/** Copies a column into a longer one, and returns that. */
 export function wider<A extends Column> (column: A, into: A): A {
   into.set(column)
   return into
@@ -11,24 +11,24 @@ export function wider<A extends Column> (column: A, into: A): A {
 /** Reads and replaces a column of a table. New slots hold `empty`, or 0. */
 export type Access<Table> = readonly [get: (table: Table) => Column, set: (table: Table, column: never) => void, empty?: number]
 
-/** Columns become so much longer each time. */
+/** Each growth multiplies a column's length by this. */
 const GROWTH = 1.25
-/** A column becomes longer in so many steps, while this part of the slots is filled. The last column is done when all slots are. */
+/** Each column grows in STEPS steps, spread over the filling of WIDENED_WITHIN of the slots. The last column is done when the table is full. */
 const STEPS = 8
 const WIDENED_WITHIN = 1 / 112
 
 /**
- * Makes the columns of a table longer before they are full, in steps. The first write to a page of memory costs far more than to copy one: for the
+ * Grows the columns of a table in steps, before they are full. The first write to a page of memory costs far more than copying one: for the
  * columns of a million entries it takes a tenth of a second, while gets wait.
  */
 export class Widener<Table> {
-  /** The slot at which the next step is due. All columns have the slots below it: for these nobody needs to call {@link reach}. */
+  /** The slot at which the next step is due. All columns cover the slots below it, so those need no call of {@link reach}. */
   dueAt: number
   readonly #table: Table
   readonly #columns: ReadonlyArray<Access<Table>>
   /** Slots that all columns have. */
   #size: number
-  /** Steps that are done, and the column that is being made. */
+  /** The steps done in this growth, and the longer column that is being prepared. */
   #steps = 0
   #longer: Column | undefined
 
@@ -40,7 +40,7 @@ export class Widener<Table> {
     this.dueAt = this.#nextDue()
   }
 
-  /** All columns have the slot afterwards. */
+  /** Grows the columns until all of them cover `slot`. */
   reach (slot: number): void {
     while (slot >= this.dueAt) this.#step()
   }

@@ -1,6 +1,6 @@
-// Tables that all copies of this package in a process share: monorepos and pnpm install several, and what one of them has made is handed to another.
+// Tables that all copies of this package in a process share: monorepos and pnpm install several, and an object made by one copy may be passed to another.
 
-/** @param name - says what it is for @param make - called by the first copy that wants it. What later versions change in it needs another name */
+/** @param name - identifies the table. A later version that changes its contents must use another name @param make - called by the first copy that asks */
 export function ofProcess<T extends object> (name: string, make: () => T): T {
   const key = Symbol.for(`groupcache: ${name}`)
   const known = Reflect.get(globalThis, key) as T | undefined

@@ -1,5 +1,5 @@
-// Gives the memory of a buffer back at once. Left to V8, spent buffers count as a heap that grows: a busy owner then collects all of its heap
-// again and again, and writes each new buffer to memory that is not in the processor's cache.
+// Frees the memory of a buffer at once. V8 counts spent buffers as heap growth, so a busy owner would otherwise run full collections
+// again and again, and write each new buffer to memory that is not in the processor's cache.
 
 /** To release a shorter buffer saves next to nothing. */
 export const MIN_RELEASED_BYTES = 4 * 1024
@@ -9,7 +9,7 @@ type Transferable = ArrayBuffer & { transfer?: (length: number) => ArrayBuffer }
 
 let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined
 
-/** Empties `bytes` and every view of them. The caller knows that nobody reads them any more. A part of a larger buffer stays, and so does a short one. */
+/** Empties `bytes` and every view of them. The caller must know that nobody reads them any more. Does nothing to a short buffer, or a part of a larger one. */
 export function release (bytes: Uint8Array): void {
   if (bytes.length < MIN_RELEASED_BYTES) return
   const buffer = bytes.buffer as Transferable
@@ -22,6 +22,6 @@ export function release (bytes: Uint8Array): void {
     closedPort = new MessageChannel().port1
     closedPort.close()
   }
-  // what is moved to a closed port is dropped
+  // a buffer that is transferred to a closed port is freed
   closedPort.postMessage(undefined, [buffer])
 }

@@ -1,13 +1,13 @@
-// Slots for things that come and go: which one a key is in, and in which order they were last used. Both are columns of numbers.
+// Tables for short-lived items: which slot a key is in, and in which order the slots were last used. Both are columns of numbers.
 //
-// A Map of things that come and go leaves a whole table behind each time as many have gone as it has room for, which
-// holds on to the next one. Once one of these tables is old enough for V8's old generation, all that come after it follow
-// it there, with all they hold, until the next full collection. A column is written over in place.
+// A Map with many deletions abandons its whole hash table each time the deletions reach its capacity, and the abandoned table
+// points to the next one. Once one of these tables is in V8's old generation, all later ones follow
+// it there, with all they hold, until the next full collection. A column is overwritten in place.
 
 import { Widener, wider } from './columns.js'
 import type { Access } from './columns.js'
 
-/** Where the keys themselves are. */
+/** Stores the keys themselves, by slot. */
 export interface Keys {
   set (slot: number, key: string): void
   get (slot: number): string
@@ -18,11 +18,11 @@ export interface Keys {
 const FIRST_SIZE = 64
 const NONE = -1
 const UNUSED = -2
-/** Keys that hash at random never make a chain of this length. Who chooses keys that do shall not slow down the others. */
+/** Random keys never make a chain this long. The limit keeps keys that were chosen to collide from slowing down other lookups. */
 const MAX_CHAIN = 64
-/** Nobody outside knows it, so nobody can choose keys that fall into one bucket. */
+/** The seed is secret, so nobody can choose keys that fall into one bucket. */
 const SEED = Math.random() * 2 ** 32 | 0
-/** The key that was hashed last with that seed: one get looks for its key in several indexes. */
+/** Caches the last key hashed with SEED: one get looks its key up in several indexes. */
 let lastKey = ''
 let lastHash: number | undefined
 
@@ -31,7 +31,7 @@ export class KeyIndex {
   #size = 0
   /** By bucket: the slot its chain begins with. */
   #first = new Int32Array(FIRST_SIZE).fill(NONE)
-  /** So many are in use, at least one a key. They are split one by one (Litwin: Linear Hashing, 1980): nobody waits until a million keys have new ones. */
+  /** Buckets in use, at least one per key. They are split one at a time (Litwin: Linear Hashing, 1980), so no call rehashes a million keys. */
   #buckets = FIRST_SIZE
   /** By slot: the next one in its chain. */
   #next = new Int32Array(FIRST_SIZE).fill(UNUSED)
@@ -44,7 +44,7 @@ export class KeyIndex {
   readonly #widener = new Widener(this, KeyIndex.#columns, FIRST_SIZE)
   readonly #keys: Keys
 
-  /** @param keys - none yet @param seed - any number that those who choose the keys do not know */
+  /** @param keys - must be empty @param seed - any number that is secret from those who choose the keys */
   constructor (keys: Keys, seed = SEED) {
     this.#keys = keys
     this.#seed = seed | 0
@@ -61,7 +61,7 @@ export class KeyIndex {
     return found
   }
 
-  /** How many slots there may be: each is below this. */
+  /** The capacity: every slot is below it. */
   get slots (): number {
     return this.#next.length
   }
@@ -85,7 +85,7 @@ export class KeyIndex {
     return undefined
   }
 
-  /** A slot whose key has to go before `key` is added, because its chain is full. */
+  /** If the chain for `key` is full, returns a slot that the caller must delete before it adds `key`. */
   crowded (key: string): number | undefined {
     let length = 0
     let last: number | undefined
@@ -96,7 +96,7 @@ export class KeyIndex {
     return length < MAX_CHAIN ? undefined : last
   }
 
-  /** @param key - one that is not there @param slot - one that no key is in */
+  /** @param key - must not be in the index @param slot - must be free */
   add (key: string, slot: number): void {
     if (slot >= this.#widener.dueAt) this.#widener.reach(slot)
     if (this.#size === this.#buckets) this.#split()
@@ -126,7 +126,7 @@ export class KeyIndex {
     this.#first[bucket] = slot
   }
 
-  /** There is room for a power of two; who belongs in a bucket that is not in use yet is in the one that it will be split from. */
+  /** The table's length is a power of two. A hash whose bucket is not in use yet maps to the bucket that it will be split from. */
   #bucket (hash: number): number {
     const room = this.#first.length
     const bucket = hash & (room - 1)
@@ -165,7 +165,7 @@ function hashOf (key: string, seed: number): number {
   return hash ^ (hash >>> 13)
 }
 
-/** Keys that are there only for a moment, as strings. */
+/** Stores short-lived keys as plain strings. */
 export class KeyColumn implements Keys {
   readonly #keys: string[] = []
 
@@ -188,7 +188,7 @@ export class KeyColumn implements Keys {
 
 // ---- the order of use: linked lists ----
 
-/** Lists that a slot may be in. Their ends are linked like slots, in front of these. */
+/** Number of lists. Each has a sentinel that is linked like a slot, and stored before the slots. */
 const LISTS = 2
 const FIRST_SLOTS = 64
 
@@ -218,22 +218,22 @@ export class UseOrder {
     return this.#count
   }
 
-  /** The slot that was not used for the longest time. */
+  /** The least recently used slot of list 0. */
   get oldest (): number | undefined {
     return this.oldestOf(0)
   }
 
-  /** The same of one list. */
+  /** The least recently used slot of a list. */
   oldestOf (list: number): number | undefined {
     return slotAt(this.#newer[list] as number)
   }
 
-  /** The slot of the same list that was used next after another one. */
+  /** The next more recently used slot in the same list. */
   after (slot: number): number | undefined {
     return slotAt(this.#newer[LISTS + slot] as number)
   }
 
-  /** @returns a slot that is not in use, as the one used last: the next number if all that there were are in use */
+  /** @returns a free slot, now the most recently used of `list`: a new number if all earlier slots are in use */
   take (list = 0): number {
     const slot = this.#unused.pop() ?? this.#count++
     if (LISTS + slot >= this.#widener.dueAt) this.#widener.reach(LISTS + slot)
@@ -246,7 +246,7 @@ export class UseOrder {
     this.#unused.push(slot)
   }
 
-  /** Makes a slot the one used last of a list, in whichever it was. */
+  /** Makes a slot the most recently used of `list`, moving it from another list if needed. */
   use (slot: number, list = 0): void {
     const at = LISTS + slot
     if (at === this.#older[list]) return
@@ -273,21 +273,21 @@ function slotAt (at: number): number | undefined {
   return at < LISTS ? undefined : at - LISTS
 }
 
-// Numbers and when each was last put in, the one of the longest ago first. Not a Map, for the reason that is above: a
-// hundred thousand a second, each gone a moment later, are 32 bytes each here.
+// A set of numbers with the time each was last put in, oldest first. Not a Map, for the reason at the top of this file:
+// a hundred thousand may come and go in a second, and here each takes 32 bytes.
 
 export class RecentNumbers {
   readonly #limit: number
   readonly #onDrop: (slot: number) => void
   readonly #order = new UseOrder()
-  /** By bucket, of which there is a power of two, at least one a slot: the slot its chain begins with. */
+  /** By bucket: the first slot of its chain. The number of buckets is a power of two, at least one per slot. */
   #first = new Int32Array(FIRST_SIZE).fill(NONE)
   /** By slot: the next one in its chain. */
   #next = new Int32Array(FIRST_SIZE)
   #numbers = new Float64Array(FIRST_SIZE)
   #at = new Float64Array(FIRST_SIZE)
 
-  /** @param limit - one more than so many, and the oldest is dropped @param onDrop - called before one is dropped for its age */
+  /** @param limit - beyond this size the oldest number is dropped @param onDrop - called before a number is dropped, for the limit or by `dropBefore` */
   constructor (limit: number, onDrop: (slot: number) => void) {
     this.#limit = limit
     this.#onDrop = onDrop
@@ -304,12 +304,12 @@ export class RecentNumbers {
     return slot === NONE ? undefined : slot
   }
 
-  /** When the one in a slot was last put in. */
+  /** When the number in a slot was last put in. */
   at (slot: number): number {
     return this.#at[slot] as number
   }
 
-  /** @param number - a whole one below 2⁵³ @returns its slot, which is the newest now */
+  /** @param number - an integer below 2⁵³ @returns its slot, which is the newest now */
   put (number: number, now: number): number {
     const slot = this.find(number) ?? this.#add(number)
     this.#order.use(slot)
@@ -354,7 +354,7 @@ export class RecentNumbers {
     this.#first[bucket] = slot
   }
 
-  /** MurmurHash3's finaliser, of both halves. */
+  /** Mixes both halves of the number with MurmurHash3's finaliser. */
   #bucket (number: number): number {
     let hash = SEED ^ (number / 2 ** 32)
     hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

@@ -1,27 +1,27 @@
-// What members tell of themselves to a member whose page somebody looks at. Counts are sums since the start of the process, so that it does not matter how
-// many ask, or how often; times are milliseconds. A later version may add numbers at the end of a list: who does not know them leaves them out.
+// The figures that members report to a member whose page somebody looks at. Counts are sums since the start of the process, so that it does not matter how
+// many ask, or how often; times are milliseconds. A later version may add numbers at the end of a list: older readers ignore them.
 
 import { ProtocolViolationError } from '../errors.js'
 import type { FieldReader, FieldWriter } from './frames.js'
 
-/** What happened in the last half minute. Members of before these were there tell none of them. */
+/** Counts of the last half minute. Older members do not send them. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
 /**
- * Of the process: bytes that are cached, their limit, and those of the process; members that it sees; the longest delay of its event loop in the last second;
- * processor time that it has used; gets of the last half minute that took longer than a second; a number that changes when there is other {@link News}, 0 = it
- * tells none.
+ * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its event loop in the last second;
+ * processor time that it has used; gets of the last half minute that took longer than a second; a number that changes when its {@link News} change, 0 = it
+ * sends no news.
  */
 const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news'] as const
 /**
- * Of a group. `loadMs` is what all loads took together that have ended, and `loadsEnded` their number; `maxBytes` is what the group may take, and `loadedAgain`
- * counts loads of what it had dropped for room. `failedAgo` is the age of `failure`, and `failedGets` counts callers who got an error. `unreached`
+ * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is the group's limit, and `loadedAgain`
+ * counts loads of values that it had evicted. `failedAgo` is the age of `failure`, and `failedGets` counts callers who got an error. `unreached`
  * counts requests to other members that were not answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see group/outage.ts. The others are those of GroupStats.
  */
 const OF_GROUP = [
   'gets', 'mainHits', 'hotHits', 'peerHits', 'loads', 'loadErrors', 'peerErrors', 'serverGets', 'evictions', 'items', 'bytes', 'hotItems', 'hotBytes', 'secondItems', 'secondBytes', 'loadMs',
   'loadsEnded', 'maxBytes', 'loadedAgain', 'failedAgo', 'failedGets', 'unreached', 'failedKeys', 'running', 'unanswered', 'missed', ...RECENT
 ] as const
-/** Of all groups together, `ago` milliseconds before. */
+/** Totals of all groups, as they were `ago` milliseconds ago. */
 const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'unreached'] as const
 
 export type RecentCounts = Numbers<typeof RECENT>
@@ -29,14 +29,14 @@ export type RecentCounts = Numbers<typeof RECENT>
 interface NamedKey { readonly group: string, readonly key: string }
 type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
 
-/** By the number of a bucket; see group/usage.ts. */
+/** Counts of waits, by histogram bucket; see group/usage.ts. */
 export type WaitCounts = ReadonlyArray<readonly [bucket: number, count: number]>
 
 export interface GroupFigures extends Numbers<typeof OF_GROUP> {
   readonly name: string
-  /** Of the last ten minutes, the slowest first. */
+  /** The slowest loads of the last ten minutes, slowest first. */
   readonly slowest: ReadonlyArray<{ readonly key: string, readonly ms: number }>
-  /** Why the last load failed that did in the last ten minutes; '' = none did. */
+  /** The error of the last failed load in the last ten minutes; '' = none failed. */
   readonly failure: string
 }
 
@@ -45,11 +45,11 @@ export interface PastFigures extends Numbers<typeof OF_PAST> { readonly waits: W
 /** What a member has of a key. */
 export interface HeldKey {
   readonly where: typeof PLACES[number]
-  /** Of the value, encoded. */
+  /** Size of the encoded value. */
   readonly bytes: number
-  /** Since it was loaded; of a copy 0. */
+  /** Milliseconds since the value was loaded; 0 for a copy. */
   readonly age: number
-  /** For which it is fresh; Infinity = it has no end. */
+  /** Milliseconds for which the value is still fresh; Infinity = no end. */
   readonly ttl: number
   readonly tags: readonly string[]
 }
@@ -63,7 +63,7 @@ export interface MemberEvent {
   readonly name: string
   /** Its peer id. */
   readonly id: string
-  /** Milliseconds since. */
+  /** Milliseconds since the event. */
   readonly ago: number
 }
 
@@ -73,12 +73,12 @@ const EVENTS = ['join', 'leave', 'fail', 'dismiss'] as const
 export interface GroupHoldings {
   readonly name: string
   readonly largest: ReadonlyArray<{ readonly key: string, readonly bytes: number }>
-  /** By the beginnings of keys. */
+  /** Totals by key prefix. */
   readonly beginnings: ReadonlyArray<{ readonly beginning: string, readonly bytes: number, readonly items: number }>
   readonly slow: ReadonlyArray<{ readonly key: string, readonly ms: number, readonly ago: number }>
 }
 
-/** What a member tells in words. In JSON, of which later versions may have more. */
+/** The part of a member's report that travels as JSON. Later versions may add fields. */
 export interface News {
   /** Where its side door listens, as `127.0.0.1:4580`; '' = it has none. */
   readonly door: string
@@ -86,16 +86,16 @@ export interface News {
   readonly events: readonly MemberEvent[]
   /** Members that died, and neither came back nor were replaced or dismissed. */
   readonly missing: ReadonlyArray<Omit<MemberEvent, 'kind'>>
-  /** Of the groups that take most. */
+  /** Holdings of the largest groups. */
   readonly holdings: readonly GroupHoldings[]
-  /** The last day, where the question wanted it, in base64; see metrics/day.ts. */
+  /** The last day's figures in base64, if the question asked for them; see metrics/day.ts. */
   readonly day?: string
 }
 
 export interface Figures {
-  /** Of this package. */
+  /** The version of this package. */
   readonly version: string
-  /** What runs it: `Node.js 22.1.0`. */
+  /** For example `Node.js 22.1.0`. */
   readonly runtime: string
   readonly process: Numbers<typeof OF_PROCESS>
   /** How long callers waited for what was not in the memory of the process. */
@@ -103,18 +103,18 @@ export interface Figures {
   readonly groups: readonly GroupFigures[]
   /** Keys that callers ask for most, with gets a second. */
   readonly hottest: ReadonlyArray<NamedKey & { readonly rate: number }>
-  /** What it has of the keys of the question, in their order. */
+  /** What the member holds for each key of the question, in the same order. */
   readonly held: ReadonlyArray<HeldKey | undefined>
   /** The oldest first. */
   readonly past: readonly PastFigures[]
-  /** Where the question wanted them. */
+  /** Present if the question asked for news. */
   readonly news?: News
 }
 
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */
   readonly past: boolean
-  /** Not to be asked of a member whose `process.news` is 0: it would take the question for another one. */
+  /** Do not set for a member whose `process.news` is 0: it would misread the question. */
   readonly news?: boolean
   /** Whether the news are to have the last day. */
   readonly day?: boolean
@@ -210,7 +210,7 @@ function textOf (value: unknown): string {
   return value
 }
 
-/** 0 = nothing; else one more than the place. A ttl below 0 has no end. */
+/** The first byte is 0 if nothing is held, otherwise the index in PLACES plus one. A ttl below 0 has no end. */
 function writeHeld (fields: FieldWriter, held: HeldKey | undefined): void {
   fields.u8(held === undefined ? 0 : 1 + PLACES.indexOf(held.where))
   if (held === undefined) return

@@ -1,9 +1,9 @@
-// The answer to a question for many keys: their values in the order of the keys, as far as they are simply there. One lies behind the other in the same
-// memory, since an object for each would cost more than to read it.
+// The answer to GET_MANY or TAKE_MANY: the values that the answerer has ready, in the order of the keys. They lie one after another in the same
+// memory, since an object for each would cost more than reading it.
 //
 //   found    kind u8 · 0 u8 · length u16 · [ttl u32 · the encoded value · zeros up to a multiple of 4 · [tags · zeros likewise]]
 //
-// Kind 0 = the value is not simply there. Then nowhere u8 · 0 u16 follow, and nothing else: nowhere = 1 says that the answerer knows of no earlier owner who may have it.
+// Kind 0 = no value is ready. Then only nowhere u8 · 0 u16 follow: nowhere = 1 says that the answerer knows of no earlier owner who may have it.
 
 import { MAX_PACKED_BYTES, copyWords } from '../cache/arena.js'
 import { SharedBytes } from '../codec/built-in.js'
@@ -13,12 +13,12 @@ import { FieldReader, Flag, readTags, ttlCode, ttlOf } from './frames.js'
 import type { Memory } from '../cache/arena.js'
 import type { Lease } from '../cache/lease.js'
 
-/** Of a kind, beside the flags of a VALUE. */
+/** The bit of `kind` that says a value follows. The other bits are the flags of a VALUE. */
 const THERE = 128
 const KINDS = THERE | Flag.mayKeep | Flag.popular | Flag.tags
 const NONE_BYTES = 4
 const HEAD_BYTES = 8
-/** From here on no value is added: with what goes around it, the answer is no frame that leaves in parts. */
+/** No value is added beyond this size, so that the whole answer fits into a frame that is not sent in parts. */
 const MAX_FOUND_BYTES = 48 * 1024
 const NO_TAGS: readonly string[] = []
 
@@ -26,19 +26,19 @@ const NO_TAGS: readonly string[] = []
 const memory = Buffer.allocUnsafeSlow(MAX_FOUND_BYTES + NONE_BYTES * MAX_BATCH_KEYS)
 const words = new Uint32Array(memory.buffer)
 
-/** Whole words: so a short value is copied without a view of it. */
+/** Pads to whole words, so that a short value can be copied without creating a view. */
 function padded (bytes: number): number {
   return (bytes + 3) & ~3
 }
 
-/** Takes what is found for one key after the other, in this tick. */
+/** Writes the result for each key in turn. All writers share one buffer, so finish within this tick. */
 export class FoundWriter {
-  /** Whether this member tells the asker of removals of what is added next. */
+  /** Whether the asker may keep a copy of the next value added: this member will tell it of removals. */
   mayKeep = true
   #end = 0
   #count = 0
 
-  /** For a key whose value is not simply there. @param isNowhere - this member knows of nobody who may have it */
+  /** Writes that a key has no value ready. @param isNowhere - this member knows of nobody who may have it */
   none (isNowhere = false): void {
     words[this.#end / 4] = 0
     if (isNowhere) memory[this.#end + 1] = 1
@@ -46,7 +46,7 @@ export class FoundWriter {
     this.#count++
   }
 
-  /** @param from - the memory that the value lies in, from `at` on @returns false, having written nothing, when it is too long, or the answer is */
+  /** @param from - holds the value, starting at `at` @returns false, having written nothing, if the value is too long or the answer is full */
   add (from: Memory, at: number, length: number, ttl: number, tags: readonly string[], isPopular: boolean): boolean {
     const tagBytes = tags.length === 0 ? 0 : tags.reduce((sum, tag) => sum + 1 + Buffer.byteLength(tag), 1)
     const start = this.#end
@@ -64,7 +64,7 @@ export class FoundWriter {
     memory[start + 6] = code >>> 8
     memory[start + 7] = code
     copyWords(from, at, words, start + HEAD_BYTES, length)
-    // with the last word came what lies behind the value
+    // copying whole words brought along bytes from behind the value: zero them
     for (let i = start + HEAD_BYTES + length; i < valueEnd; i++) memory[i] = 0
     if (tagBytes > 0) this.#addTags(valueEnd, tags)
     return true
@@ -86,20 +86,20 @@ export class FoundWriter {
   }
 }
 
-/** Has each key be asked for alone. */
+/** An answer without values, which makes the asker send a GET for each key. */
 export function nothingFound (count: number): FoundValues {
   return new FoundValues('', count, [new Uint8Array(NONE_BYTES * count)])
 }
 
-/** To be read once, one key after the other. */
+/** A cursor over the answer: read it once, key by key. */
 export class FoundValues {
   readonly format: string
   readonly count: number
-  /** What was found, cut between two keys. */
+  /** The answer's bytes, split only between keys. */
   readonly blocks: readonly Uint8Array[]
-  /** Under which copies may be kept; set by the asking end. */
+  /** The lease under which copies may be kept; set by the asking end. */
   lease: Lease | undefined
-  /** The rest is of the key that {@link next} has come to. It has no value, and its answerer knows of nobody who may have it. */
+  /** This field and those below describe the key that {@link next} has reached. true = it has no value, and the answerer knows of nobody who may have it. */
   isNowhere = false
   isPopular = false
   /** Whether the answerer tells of removals: a copy may be kept. */
@@ -111,7 +111,7 @@ export class FoundValues {
   /** Where the next key begins, and in which block. */
   #at = 0
   #block = 0
-  /** Where that block lies: to ask a view for its buffer takes as long as to read a value. */
+  /** The block's buffer and offset, cached: asking a view for its buffer takes as long as reading a value. */
   #buffer: ArrayBufferLike | undefined
   #blockAt = 0
 
@@ -121,14 +121,14 @@ export class FoundValues {
     this.blocks = blocks
   }
 
-  /** @param frame - what was found, as a view: it is copied @throws ProtocolViolationError */
+  /** @param frame - a view of the results, which is copied @throws ProtocolViolationError */
   static read (format: string, count: number, frame: Uint8Array): FoundValues {
     const blocks: Uint8Array[] = []
     let begin = 0
     let at = 0
     for (let left = count; left > 0; left--) {
       const next = at + lengthAt(frame, at)
-      // short values are handed out as they lie in their block; each of them may keep all of it alive
+      // short values are handed out as views that keep their whole block alive, so keep the blocks small
       if (next - begin > SharedBytes.SIZE && at > begin) {
         blocks.push(blockOf(frame, begin, at))
         begin = at
@@ -185,7 +185,7 @@ function blockOf (frame: Uint8Array, begin: number, end: number): Uint8Array {
   return block
 }
 
-/** Of what is found for one key. @throws ProtocolViolationError when it is none, or ends behind the frame */
+/** The length of one key's result. @throws ProtocolViolationError when its kind is unknown, or it ends behind the frame */
 function lengthAt (frame: Uint8Array, at: number): number {
   const kind = frame[at]
   if (kind === 0) return NONE_BYTES

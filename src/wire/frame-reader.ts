@@ -7,15 +7,15 @@ import { IncomingValues } from './rooms.js'
 import type { IncomingValue } from './rooms.js'
 
 const NOTHING = Buffer.alloc(0)
-/** Taken for the length of a frame whose length has not come yet. What is set aside doubles as bytes really come in, so a lie about a length costs nothing. */
+/** The assumed length of a frame whose length is not read yet. The buffer doubles only as bytes arrive, so a false length costs no memory. */
 const FIRST_BYTES = 64 * 1024
 
 export interface FrameReaderOptions {
-  /** For large values. */
+  /** Limits the memory for large values that are arriving. */
   arrivals?: IncomingValues | undefined
   /** Gets the id of each frame for which there is no room. */
   onLeftOut?: (id: number) => void
-  /** Whether what follows a frame is to wait. @default never */
+  /** Asked after each frame: true = stop, and keep the remaining bytes for `readOn`. @default never */
   isEnough?: () => boolean
 }
 
@@ -27,10 +27,10 @@ export class FrameReader {
   /** The beginning of an unfinished frame, length included: the first `#held` bytes. */
   #partial: Buffer = NOTHING
   #held = 0
-  /** What has come and waits, from `#next` on. */
+  /** Chunks that are received but not read yet, from index `#next` on. */
   #kept: Uint8Array[] = []
   #next = 0
-  /** It was enough. */
+  /** `isEnough` has returned true. */
   #isStopped = false
   #isClosed = false
 
@@ -42,37 +42,37 @@ export class FrameReader {
     this.#assembly = new Assembly(arrivals)
   }
 
-  /** As {@link push}, what a stream's message brings. */
+  /** As {@link push}, for all chunks of a stream's message event. */
   pushAll (data: Uint8Array | Iterable<Uint8Array>): void {
     this.#isStopped = this.hasMore
     if (data instanceof Uint8Array) this.push(data)
     else for (const part of data) this.push(part)
   }
 
-  /** What comes after what is enough is kept. @throws ProtocolViolationError when a length is impossible; the stream is of no use after it */
+  /** Reads frames until `isEnough` says stop, and keeps the rest. @throws ProtocolViolationError when a length is impossible; the stream is of no use after it */
   push (chunk: Uint8Array): void {
     const rest = this.#isStopped ? chunk : this.#read(chunk)
     if (rest !== undefined) this.#kept.push(rest)
   }
 
-  /** For later. */
+  /** Queues data for `readOn` without reading it. */
   keep (data: Uint8Array | Iterable<Uint8Array>): void {
     if (data instanceof Uint8Array) this.#kept.push(data)
     else for (const part of data) this.#kept.push(part)
   }
 
-  /** Whether something was kept. */
+  /** Whether kept data waits to be read. */
   get hasMore (): boolean {
     return this.#next < this.#kept.length
   }
 
-  /** Goes on with what was kept. @throws as {@link push} */
+  /** Continues reading the kept data. @throws as {@link push} */
   readOn (): void {
     this.#isStopped = false
     while (this.hasMore) {
       if (this.#isStopped) return
       const rest = this.#read(this.#kept[this.#next] as Uint8Array)
-      // what was read is not to be held by what was not
+      // drop the chunk once it is read, so that unread ones do not keep it alive
       this.#kept[this.#next] = rest ?? NOTHING
       if (rest === undefined) this.#next++
     }
@@ -80,7 +80,7 @@ export class FrameReader {
     this.#next = 0
   }
 
-  /** @returns what is left when it is enough; undefined = nothing */
+  /** @returns the unread bytes if `isEnough` stopped the reading; undefined = none */
   #read (chunk: Uint8Array): Uint8Array | undefined {
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
     const isUnfinished = this.#held > 0
@@ -107,7 +107,7 @@ export class FrameReader {
     else if (whole !== undefined) this.#onWhole(whole)
   }
 
-  /** Nothing more is wanted. */
+  /** Frees the buffers; later frames are ignored. */
   close (): void {
     this.#isClosed = true
     this.#assembly.close()
@@ -160,26 +160,26 @@ function frameLength (bytes: Buffer, at: number): number {
 
 // ---- frames that come in pieces ----
 
-/** Frames up to this length are not copied again. */
+/** Size limit of the first buffer: frames up to this length are never copied to a larger one. */
 const FIRST_PIECES_BYTES = 2 * 1024 * 1024
-/** Of a frame of which so much has come, room for the rest is set aside at once: copying more of it would hold up others. */
+/** Once this much of a frame has arrived, the rest is allocated at once: copying more would block other work. */
 const CERTAIN_BYTES = 8 * 1024 * 1024
 
-/** A part of a frame for which there is no room, or no more; what follows of it is left out. */
+/** Returned once for a frame that gets no room, or loses it. Its remaining parts are skipped. */
 export const NO_ROOM = Symbol('no room')
 
 export class Assembly {
   readonly #arrivals: IncomingValues
-  /** Undefined: there is no frame, or it is left out. */
+  /** Undefined = no frame is under way, or it is being skipped. */
   #arrival: IncomingValue | undefined
   #frame: Buffer = NOTHING
   #held = 0
   /** Bytes that have to follow. */
   #left = 0
-  /** The frame is left out, and that was not said yet. */
+  /** The frame is being skipped, and `add` has not returned NO_ROOM yet. */
   #isToTell = false
 
-  /** @param arrivals - on all streams of the node */
+  /** @param arrivals - shared by all streams of the node */
   constructor (arrivals: IncomingValues) {
     this.#arrivals = arrivals
   }
@@ -212,7 +212,7 @@ export class Assembly {
     return frame
   }
 
-  /** Lets go of what it has of a frame. */
+  /** Drops the partial frame and gives its room back. */
   close (): void {
     this.#frame = NOTHING
     this.#held = 0
@@ -239,7 +239,7 @@ export class Assembly {
   }
 
   /**
-   * What is set aside doubles as bytes really come in, up to a size, so a lie about what is to follow costs nothing: memory that
+   * The buffer doubles as bytes really arrive, up to CERTAIN_BYTES, so a false `left` costs nothing: memory that
    * was not written to is only an address.
    */
   #hold (piece: Buffer, left: number): void {

@@ -12,13 +12,13 @@ import type { Ask, Value } from './ask.js'
 import type { Minor } from './frames.js'
 
 const BUFFER_BYTES = 64 * 1024
-/** Longer values are sent from where they lie instead of being copied behind the other frames. Shorter ones may lie in memory that is used on. */
+/** Longer values are sent from their own buffers without a copy. Shorter ones are copied, because they may lie in the arena, which is reused. */
 const COPY_LIMIT = MAX_PACKED_BYTES
 const FLAGS_AND_TTL_BYTES = 5
 const NO_FRAME = -1
 
 export class FrameWriter {
-  /** Bytes written and not taken, but for those of frames that leave in parts. */
+  /** Bytes written and not yet taken, excluding frames that are sent in parts. */
   byteLength = 0
   readonly #long: LongFrames
   #full: Uint8Array[] = []
@@ -26,7 +26,7 @@ export class FrameWriter {
   /** `#buffer` is written up to `#end` and was given away up to `#start`. */
   #start = 0
   #end = 0
-  /** Where the GET begins that is the last thing in the buffer, to which more keys can be added; or NO_FRAME. */
+  /** Offset of the GET at the end of the buffer, to which more keys can be added; or NO_FRAME. */
   #openAt = NO_FRAME
   #openAsk: Ask = 'get'
   #openGroup = ''
@@ -34,18 +34,18 @@ export class FrameWriter {
   #openCount = 0
   #openCountAt = 0
 
-  /** @param room - for frames that leave in parts, of all streams of the node */
+  /** @param room - limits the frames that are sent in parts; shared by all streams of the node */
   constructor (room: Room = new Room(MAX_ALL_LONG_BYTES)) {
     this.#long = new LongFrames(room)
   }
 
   /**
-   * Keys asked for one after the other, of one group, in one way, share a frame.
+   * Writes a GET. Consecutive keys with the same group and `ask` share a frame.
    *
    * @throws RangeError when a name is too long for its length field; nothing is written then
    */
   get (id: number, ask: Ask, group: string, key: string): void {
-    // no character has less than one byte; what is refused here need not be encoded to see that it is too long
+    // each character takes at least one byte, so this refuses overlong names without encoding them
     if (key.length > MAX_KEY_BYTES || group.length > MAX_NAME_BYTES) throw tooLong(group, key)
     if (!this.#isOpenFor(id, ask, group, key)) {
       this.#openGet(id, ask, group, key)
@@ -61,7 +61,7 @@ export class FrameWriter {
     this.#buffer.writeUInt32BE(this.#end - this.#openAt - LENGTH_BYTES, this.#openAt)
   }
 
-  /** As {@link get}, alone in its frame, with the trace that it belongs to before it. */
+  /** As {@link get}, but in a frame of its own, after a TRACE frame. */
   traced ({ traceparent, tracestate = '' }: Carrier, id: number, ask: Ask, group: string, key: string): void {
     const text = Buffer.from(`${traceparent}\n${tracestate}`)
     if (traceparent !== undefined && text.length <= MAX_TRACE_BYTES) this.frame(FrameType.trace, id, text)
@@ -74,12 +74,12 @@ export class FrameWriter {
     this.#finish(this.#head(type, id, 0), this.#end)
   }
 
-  /** Nobody waits for an answer any more. @returns whether it was a long one that had not begun to leave: it does not now */
+  /** Cancels a long frame that nobody waits for. @returns whether it was dropped: only possible before its first part is sent */
   drop (id: number): boolean {
     return this.#long.drop(id)
   }
 
-  /** Nothing more will be taken. */
+  /** Drops the unsent long frames and gives their room back. */
   close (): void {
     this.#long.dropAll()
   }
@@ -123,7 +123,7 @@ export class FrameWriter {
     this.#full.push(bytes)
   }
 
-  /** @param details - only for a peer that speaks 1.1 */
+  /** @param details - only for a peer of protocol 1.1 or later */
   failed (id: number, status: number, message: string, details?: Uint8Array): void {
     const text = cutText(message)
     if (details !== undefined) {
@@ -171,7 +171,7 @@ export class FrameWriter {
     return this.#long.byteLength
   }
 
-  /** What was written, to be sent: all that is short, and the next part of what is long. */
+  /** Takes the bytes to send: all short frames, and the next part of a long one. */
   take (): Uint8Array | Uint8ArrayList {
     this.#part(this.#long.next())
     this.#cut()
@@ -181,7 +181,7 @@ export class FrameWriter {
     return parts.length === 1 ? parts[0] as Uint8Array : new Uint8ArrayList(...parts)
   }
 
-  /** Writes the next frames over what was taken, which saves a new buffer. The caller knows that nobody reads those bytes any more. */
+  /** Reuses the buffer from its start, which saves allocating a new one. The caller must know that nobody reads the taken bytes any more. */
   rewind (): void {
     if (this.byteLength === 0) this.#start = this.#end = 0
   }
@@ -225,7 +225,7 @@ export class FrameWriter {
     this.#openCountAt = countAt
   }
 
-  /** Writes type and id, and sees to it that `room` more bytes fit. @returns where the length goes */
+  /** Writes type and id, and makes sure that `room` more bytes fit. @returns where the length goes */
   #head (type: number, id: number, room: number): number {
     this.#openAt = NO_FRAME
     const needed = LENGTH_BYTES + HEAD_BYTES + room
@@ -248,7 +248,7 @@ export class FrameWriter {
     this.byteLength += end - lengthAt + elsewhere
   }
 
-  /** Moves what the buffer holds to the parts to send. The rest of the buffer is used on. */
+  /** Moves the buffer's content to the parts to send. Later frames use the rest of the buffer. */
   #cut (): void {
     this.#openAt = NO_FRAME
     if (this.#end > this.#start) this.#full.push(this.#buffer.subarray(this.#start, this.#end))
@@ -262,7 +262,7 @@ function tooLong (group: string, key: string): RangeError {
   return new RangeError(`expected a group of at most ${MAX_NAME_BYTES} bytes and a key of at most ${MAX_KEY_BYTES}, got ${Buffer.byteLength(group)} and ${Buffer.byteLength(key)}`)
 }
 
-/** Of the count and the tags behind it. @throws RangeError when there are too many, or one is too long */
+/** Bytes that the count and the tags take. @throws RangeError when there are too many, or one is too long */
 function lengthOfTags (tags: readonly string[]): number {
   if (tags.length > MAX_TAGS) throw new RangeError(`expected at most ${MAX_TAGS} tags, got ${tags.length}`)
   return tags.reduce((sum, tag) => {
@@ -276,7 +276,7 @@ function lengthOfTags (tags: readonly string[]): number {
 
 interface LongFrame {
   readonly id: number
-  /** What is left of it. */
+  /** The bytes that are not sent yet. */
   parts: Uint8Array[]
   left: number
 }
@@ -285,8 +285,8 @@ interface LongFrame {
 interface Piece { readonly id: number, readonly left: number, readonly parts: readonly Uint8Array[] }
 
 /**
- * Long frames leave piece by piece, so that what is short does not wait for them. One after the other, so that the receiver has one at a time to put
- * together; and the shortest of those that wait first.
+ * Sends long frames piece by piece, so that short ones do not wait for them. It sends one at a time, so that the receiver has only one to put
+ * together, and picks the shortest waiting frame next.
  */
 class LongFrames {
   /** Bytes that are left to send. */
@@ -296,12 +296,12 @@ class LongFrames {
   /** The shortest last. */
   readonly #waiting: LongFrame[] = []
 
-  /** @param room - that all streams of the node share */
+  /** @param room - shared by all streams of the node */
   constructor (room: Room) {
     this.#room = room
   }
 
-  /** @throws OverloadedError when too much waits already for a frame of so many bytes */
+  /** @throws OverloadedError when too many bytes are queued to add a frame of this length */
   checkRoom (length: number): void {
     const { byteLength } = this
     if (byteLength > 0 && byteLength + length > MAX_LONG_BYTES) throw new OverloadedError(`${byteLength} bytes of large values wait for one peer`)
@@ -316,7 +316,7 @@ class LongFrames {
     this.#add(left)
   }
 
-  /** Nobody waits for a frame any more. @returns whether it had not begun to leave: it never will */
+  /** Drops a frame, unless its first part was sent already. @returns whether it did */
   drop (id: number): boolean {
     const at = this.#waiting.findIndex(frame => frame.id === id)
     const [frame] = at === -1 ? [] : this.#waiting.splice(at, 1)
@@ -324,7 +324,7 @@ class LongFrames {
     return frame !== undefined
   }
 
-  /** None of them will leave. */
+  /** Drops all frames, including the one being sent. */
   dropAll (): void {
     this.#add(-this.byteLength)
     this.#current = undefined

@@ -3,9 +3,9 @@
 //
 //   frame    length u32 · type u8 · id u32 · rest      length counts what follows it; big-endian
 //   GET      ask u8 · group · count u16 · key*         the id is that of the first key, the next ones follow it
-//   TRACE    traceparent · LF · tracestate, UTF-8     of the GET with the same id, which follows it
+//   TRACE    traceparent · LF · tracestate, UTF-8     belongs to the GET with the same id, which follows it
 //   CANCEL   –
-//   VALUE    flags u8 · ttl u32 · [tags] · the encoded value     ttl in milliseconds, 2³²−1 = no end
+//   VALUE    flags u8 · ttl u32 · [tags] · [format] · the encoded value     ttl in milliseconds, 2³²−1 = no end
 //   MISS     –
 //   FAILED   status u8 · message, UTF-8
 //   PART     left u32 · piece          of a longer frame, without its length; `left` bytes of it follow
@@ -22,40 +22,40 @@ import type { Stream } from '@libp2p/interface'
 
 export const FrameType = { get: 1, cancel: 7, trace: 9, part: 64, value: 129, miss: 130, failed: 132 } as const
 
-/** Why a request failed; what a requester makes of each is in remote-failure.ts. */
+/** Why a request failed; remote-failure.ts turns each status into an error. */
 export const Status = { loadFailed: 1, groupNotFound: 2, codecFailed: 3, valueTooLarge: 4, overloaded: 5, stopped: 6, internal: 7, cancelled: 8, invalidationIncomplete: 9 } as const
 
 /** What a requester is told about an error. */
 export interface Failure {
   readonly status: number
   readonly message: string
-  /** An object in MessagePack: what else the error has. Only for those who speak 1.1. */
+  /** The error's other properties, as a MessagePack object. Sent only to peers of protocol 1.1 or later. */
   readonly details?: Uint8Array | undefined
 }
 
-/** Of {@link Failure.details}. */
+/** Limit on {@link Failure.details}. */
 export const MAX_DETAILS_BYTES = 4_096
 
-/** What a VALUE says of itself in one bit each. */
+/** The bits in the `flags` of a VALUE. */
 export const Flag = { mayKeep: 1, popular: 2, tags: 4, defaultFormat: 8, format: 16 } as const
 const ALL_FLAGS = 31
 /** Added to the status of a FAILED that has more than a message. */
 export const DETAILED = 128
 
-/** Length of `length`. */
+/** Size of a frame's `length` field. */
 export const LENGTH_BYTES = 4
 /** Length of type and id, the least a frame has behind its length. */
 export const HEAD_BYTES = 5
 /** Stands for a ttl without end. */
 const NO_END = 0xffffffff
-/** Of the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its length. */
+/** The fields before the value in the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its length. */
 const MAX_SET_HEAD_BYTES = 1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 1 + MAX_TAGS * (1 + MAX_TAG_BYTES)
-/** No frame is longer, put together. */
+/** Limit on a frame, after its parts are put together. */
 export const MAX_FRAME_BYTES = HEAD_BYTES + MAX_SET_HEAD_BYTES + MAX_VALUE_BYTES
 
-/** Longer frames travel in parts; a GET with the longest key is not longer. */
+/** Longer frames travel in parts. A GET with the longest key still fits. */
 export const MAX_UNCUT_BYTES = 68 * 1024
-/** Of a long frame in each PART but the last: with what goes around it, one message of Noise. */
+/** Bytes of a long frame in each PART but the last. With its headers, a PART fits into one Noise message. */
 export const PIECE_BYTES = 60 * 1024
 
 const ASKS: readonly Ask[] = ['get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated', 'load', 'reload', 'second']
@@ -67,7 +67,7 @@ export function askCode (ask: Ask): number {
   return ASKS.indexOf(ask)
 }
 
-/** A FAILED without its length, for what failed at this end. */
+/** Builds a FAILED frame, without its length, for a request that failed locally. */
 export function failedFrame (id: number, { message }: OverloadedError): Buffer {
   const frame = Buffer.alloc(HEAD_BYTES + 1 + Buffer.byteLength(message))
   frame.writeUInt8(FrameType.failed, 0)
@@ -95,7 +95,7 @@ export function restOf (frame: Buffer): Buffer {
   return frame.subarray(HEAD_BYTES)
 }
 
-/** A ttl as it travels: whole milliseconds, never less than none, and 49.7 days of a longer one. */
+/** Encodes a ttl: whole milliseconds, at least 0. A finite ttl is capped at 49.7 days. */
 export function ttlCode (ttl: number): number {
   if (ttl >= NO_END) return ttl === Infinity ? NO_END : NO_END - 1
   return Math.max(0, Math.floor(ttl))
@@ -120,7 +120,7 @@ export function readTrace (frame: Buffer): { id: number, carrier: Carrier } {
 
 /** @throws ProtocolViolationError when the lengths in the frame do not add up, or it is longer than it may be */
 export function readGet (frame: Buffer): GetRequest {
-  // of frames that are sent in parts there are longer ones; nobody sends a GET so
+  // a frame that came in parts may be longer, but no member sends a GET that way
   if (frame.length > MAX_UNCUT_BYTES) throw new ProtocolViolationError(`a GET of ${frame.length} bytes, expected at most ${MAX_UNCUT_BYTES}`)
   const fields = new FieldReader(frame, HEAD_BYTES)
   const code = fields.u8()
@@ -132,7 +132,7 @@ export function readGet (frame: Buffer): GetRequest {
   return { id: idOf(frame), ask, group, keys }
 }
 
-/** A count and that many keys. */
+/** Reads a count and that many keys. */
 export function readKeys (fields: FieldReader): string[] {
   const count = fields.u16()
   if (count === 0 || count > MAX_BATCH_KEYS) throw new ProtocolViolationError(`${count} keys in a frame, expected 1 to ${MAX_BATCH_KEYS}`)
@@ -149,7 +149,7 @@ export function readTags (fields: FieldReader): string[] {
   return tags
 }
 
-/** Shared by all values that have none. */
+/** Shared by all values without tags. */
 const NO_TAGS: readonly string[] = []
 
 /** @returns a value whose bytes are a view of the frame, to be copied by whoever keeps them */
@@ -167,7 +167,7 @@ export function readValue (frame: Buffer): Value {
   return value
 }
 
-/** An encoded value, which is the rest of its frame: a view of it. */
+/** Reads an encoded value, which is the rest of its frame. Returns a view. */
 export function readBytes (fields: FieldReader): Buffer {
   const bytes = fields.rest()
   if (bytes.length > MAX_VALUE_BYTES) throw new ProtocolViolationError(`a value of ${bytes.length} bytes, expected at most ${MAX_VALUE_BYTES}`)
@@ -233,7 +233,7 @@ export class FieldReader {
     return new Uint8Array(this.#frame.buffer, this.#frame.byteOffset + this.#take(bytes), bytes)
   }
 
-  /** As many texts as a count in 16 bits says: their lengths in code units, in 16 bits each, and then all of them as one text. @param most - more are refused */
+  /** Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one. @param most - a higher count is refused */
   texts (most: number): string[] {
     const count = this.u16()
     if (count === 0 || count > most) throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
@@ -273,7 +273,7 @@ export class FieldReader {
     return at
   }
 
-  /** Decoding puts U+FFFD where bytes are not UTF-8, which would make one key of many. */
+  /** Refuses invalid UTF-8: decoding would put U+FFFD in its place, so different keys would become one. */
   #text (bytes: number): string {
     const start = this.#take(bytes)
     const text = this.#frame.toString('utf8', start, this.#at)
@@ -289,7 +289,7 @@ export class FieldWriter {
   #buffer: Buffer
   #end = 0
 
-  /** @param bytes - that it will have, about */
+  /** @param bytes - the expected size */
   constructor (bytes = FIRST_BYTES) {
     this.#buffer = Buffer.allocUnsafe(bytes)
   }
@@ -347,7 +347,7 @@ export class FieldWriter {
     return this
   }
 
-  /** Many texts: see {@link FieldReader.texts}. To write, and read, each by itself takes three times as long. */
+  /** Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as long. */
   texts (texts: readonly string[]): this {
     const all = texts.join('')
     this.#room(6 + 2 * texts.length + all.length * 3)
@@ -382,18 +382,18 @@ export class FieldWriter {
 // Which requests a peer understands. A stream for requests is opened with the ids of all versions that this node speaks, the newest first; the peer
 // picks the first that it knows. So the protocol of an open stream says what may be sent on it, in both directions.
 
-/** The newest first. Each understands all that those after it do. */
+/** The newest first. Each version includes all older ones. */
 const VERSIONS = ['1.2.0', '1.1.0', '1.0.0'] as const
 
 /** 0 = protocol 1.0.0, and nothing beyond it; 1 = also what 1.1.0 adds, and so on. */
 export type Minor = 0 | 1 | 2
 
-/** The ids by which the members of a cluster open streams for requests. @param prefix - that all protocols of the cluster begin with */
+/** The protocol ids for a cluster's request streams. @param prefix - the common beginning of all the cluster's protocol ids */
 export function requestProtocols (prefix: string): string[] {
   return VERSIONS.map(version => `${prefix}/rpc/${version}`)
 }
 
-/** Whether a protocol is one of these, of any cluster. */
+/** Whether a protocol id is that of a request stream, in any cluster. */
 export function isForRequests (protocol: string): boolean {
   return protocol.startsWith('/groupcache/') && VERSIONS.some(version => protocol.endsWith(`/rpc/${version}`))
 }

@@ -1,8 +1,8 @@
-// All that members ask each other, each kind declared once: how it is written, read and answered, and what it costs the member that is asked.
-// Only GET, with CANCEL and TRACE, is apart, in frames.ts: it is most of the traffic, and has no promise on its way.
+// Declares each kind of request between members: how it is written, read and answered, and what it costs the member that is asked.
+// Only GET, with CANCEL and TRACE, is in frames.ts instead: it is most of the traffic, and its path creates no promise.
 //
 // To add a kind: 1. declare it here, with `minor: 2`, since released members do not know it; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
-// 3. ask: `call(peer, KIND, question)`, which rejects with UnsupportedProtocolError where the peer speaks 1.0.0 only, so do without it there.
+// 3. ask: `peer.call(KIND, question)`, which rejects with UnsupportedProtocolError if the peer's protocol is older, so the caller needs a fallback.
 
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
 import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_MEMBERS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
@@ -19,39 +19,39 @@ import type { PackedValues } from './packed-values.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from './removal.js'
 import type { Minor } from './frames.js'
 
-/** So many at once, and so many more in each second after that. No honest peer comes near. */
+/** A rate limit: `burst` at once, then `perSecond` more each second. No honest peer comes near it. */
 export interface Rate { readonly burst: number, readonly perSecond: number, readonly what: string }
 
-/** What costs the member that is asked, or others, more than the peer that asks. */
+/** Limits on actions that cost the receiver, or other members, more than they cost the sender. */
 export const RATES = {
-  /** Of its own: what it may pass on for others is not counted. More than a process can make, so that a bulk update is none; one of many keys counts for more, and so does a long one: see removalCost. */
+  /** Counts a peer's own removals, not those that it may be forwarding. Higher than a process can reach, so a bulk update never breaks it. A removal of many keys counts for more, and so does a long one: see removalCost. */
   removals: { burst: 1_000_000, perSecond: 100_000, what: 'removals' },
-  /** One is opened when there is none. */
+  /** A peer opens a stream only when it has none. */
   streams: { burst: 128, perSecond: 10, what: 'streams for requests' },
   /** A firewall may part two halves of a large cluster, and leave one member that reaches both. */
   relayed: { burst: 1_000, perSecond: 50, what: 'streams through another member' },
-  /** One per exchangeInterval, and some when members come and go. */
+  /** A peer swaps one table per exchangeInterval, and a few more when members come and go. */
   tables: { burst: 64, perSecond: 8, what: 'tables' },
-  /** Two whole tables at once, of the largest cluster there may be, and one of hundreds of members in each second. */
+  /** Allows two whole tables of the largest possible cluster at once, then one of hundreds of members each second. */
   records: { burst: 2 * MAX_MEMBERS, perSecond: 500, what: 'records in tables' },
-  /** One each time that the ring has been quiet for HAND_OVER_DELAY, and when some were not taken. */
+  /** A peer opens one each time the ring has been quiet for HAND_OVER_DELAY, and again if some offers were not taken. */
   offers: { burst: 64, perSecond: 4, what: 'streams for offers' },
-  /** One for each stream, and after a standstill. */
+  /** A peer asks once per stream, and after a standstill. */
   catchUps: { burst: 128, perSecond: 10, what: 'questions for missed removals' },
-  /** A few per period while somebody is not heard; one for each member when many are lost at once. */
+  /** A peer sends a few per period while a member is silent, and one per member when many are lost at once. */
   probes: { burst: 1_000, perSecond: 50, what: 'probes' },
   pings: { burst: 1_000, perSecond: 200, what: 'pings' },
-  /** About what this node has, and what is under way. Cheap, and at most one or two for each call of the other's callers. */
+  /** Questions about this node's values and running loads. They are cheap, and a peer sends at most one or two per call of its API. */
   questions: { burst: 1_000_000, perSecond: 200_000, what: 'questions' },
-  /** One for each GET at the most. */
+  /** A peer sends at most one per GET. */
   cancels: { burst: 100_000, perSecond: 20_000, what: 'cancellations' },
-  /** An honest peer stops there by itself; when its stream was lost, it may ask for all of them once more. */
+  /** An honest peer keeps to the limit of open requests by itself, but after losing its stream it may send them all again. */
   refusals: { burst: 20_000, perSecond: 100, what: 'requests beyond those that may be open' },
-  /** Of the multiplexer, below our streams: one in half a minute. */
+  /** The multiplexer, below our streams, pings once in half a minute. */
   muxerPings: { burst: 100, perSecond: 10, what: 'pings of the multiplexer' },
   /** All streams, of whatever protocol. */
   muxerStreams: { burst: 2_000, perSecond: 100, what: 'streams' },
-  /** What a member may say against others in ten seconds is bounded by their number; see membership/verdicts.ts. */
+  /** Accusations against other members have a further limit per ten seconds, which depends on the number of members; see membership/verdicts.ts. */
   news: { burst: 2_000, perSecond: 100, what: 'news' }
 } as const satisfies Record<string, Rate>
 
@@ -60,51 +60,51 @@ export type RateName = keyof typeof RATES
 /** What travels in a frame behind its type and id. */
 export interface FrameBody<T> {
   readonly type: number
-  /** Longer ones are not read. @default as long as a frame may be */
+  /** A longer body is refused. @default as long as a frame may be */
   readonly maxBytes?: number
-  /** @returns bytes that follow the fields, or several in place of the fields, sent from where they lie @throws RangeError when it does not fit; nothing is sent then */
+  /** @returns bytes to send after the fields, or an array of parts that replaces the fields; neither is copied here @throws RangeError when it does not fit; nothing is sent then */
   write (fields: FieldWriter, value: T): Uint8Array | readonly Uint8Array[] | undefined | void
-  /** Of what it leaves unread the stream ends. @throws ProtocolViolationError */
+  /** Must read the whole body: leftover bytes end the stream. @throws ProtocolViolationError */
   read (fields: FieldReader): T
-  /** Of an answer: told under what it may be kept. */
+  /** For answers: receives the lease under which the asker may keep copies. */
   onLease? (value: T, lease: Lease): void
 }
 
 /** A kind of request. */
 export interface Message<Question, Answer> extends FrameBody<Question> {
-  /** As metrics call it. */
+  /** The name in metrics. */
   readonly name: string
-  /** The protocol 1.`minor` has it. */
+  /** The request exists from protocol 1.`minor` on. */
   readonly minor: Minor
   readonly answer: FrameBody<Answer>
-  /** What a peer is asked in its place that speaks 1.0.0. @default nothing: the call is rejected */
+  /** The request to send instead if the peer's protocol is older than `minor`. @default nothing: the call is rejected */
   readonly instead?: Message<Question, unknown>
   /**
-   * With which requests of the peer it counts while it is worked on. 'removals' are apart: a peer that waits for as many values as it may has to be heard
-   * when it removes some. @default none: it is answered at once
+   * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as many values as it may must still be able
+   * to remove some. @default none: it is answered at once
    */
   readonly lane?: 'requests' | 'removals'
-  /** What it takes of a rate. @default nothing */
+  /** The rate limit that the request counts against. @default nothing */
   readonly rate?: RateName
-  /** Of `rate`. @param bytes - of its frame @default 1 */
+  /** How much of `rate` one request uses. @param bytes - the length of its frame @default 1 */
   cost? (question: Question, bytes: number): number
-  /** Sent however much waits for the peer already: it has to tell whether that waits in vain. */
+  /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
   /** Sent also to a peer that was given up, for it may be back. */
   readonly reachesGivenUp?: true
-  /** What a peer is answered while this node still asks it for removals that it missed: no values, for they may be removed. @default as later */
+  /** The answer to give while this node still asks the peer for missed removals. It has no values, since they may have been removed. @default the normal answer */
   early? (question: Question): Answer
-  /** Whether it, or the answer, may take long in small packets; see peer/passage.ts. A removal has to arrive in any case. @default no */
+  /** Whether the request or its answer may be slow in small packets; see peer/passage.ts. A removal has to arrive in any case. @default no */
   mayBeLarge? (question: Question): boolean
   /** See Receiver.waits in peer/port.ts. */
   readonly waits?: 'briefly'
-  /** What it is about, for errors that name it. */
+  /** The group and key to name in errors. */
   subject? (question: Question): { group: string, key?: string }
 }
 
 // ---- answers ----
 
-/** That it was done. @param what - one number, and what it means */
+/** Declares a DONE answer, which carries one number; the two functions convert to and from it. */
 function done<T> (toNumber: (value: T) => number, of: (code: number) => T): FrameBody<T> {
   return {
     type: 131,
@@ -114,14 +114,14 @@ function done<T> (toNumber: (value: T) => number, of: (code: number) => T): Fram
 }
 
 const DONE = done<void>(() => 0, () => {})
-/** Stands for the members that have confirmed; see digestOf. */
+/** A DONE whose number is a digest of the members that have confirmed; see digestOf. */
 export const DIGEST = done<number>(digest => digest, digest => digest)
 const WHETHER = done<boolean>(Number, code => code === 1)
 
-/** Reading a list that is longer would take longer than loading anew what it names. */
+/** Reading a longer list would take more time than reloading the values that it names. */
 const MAX_MISSED_BYTES = 16 * 1024 * 1024
 
-/** What does not fit into a frame, or is more than a log of removals holds, is everything. */
+/** A list that does not fit into a frame, or is longer than a log of removals, is sent as 'all': drop everything. */
 export const MISSED: FrameBody<Announced[] | 'all'> = {
   type: 133,
   maxBytes: MAX_MISSED_BYTES,
@@ -145,14 +145,14 @@ export const MISSED: FrameBody<Announced[] | 'all'> = {
   }
 }
 
-/** The answer to a kind that protocol 1.0.0 does not have. */
+/** Declares an ANSWER, the frame type for requests that are newer than protocol 1.0.0. */
 export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read'], maxBytes?: number): FrameBody<T> {
   return { type: 134, write, read, ...(maxBytes === undefined ? {} : { maxBytes }) }
 }
 
 // ---- requests ----
 
-/** Has a member see to a removal. Answered when all others have confirmed it. */
+/** Asks a member to carry out a removal. It answers when all others have confirmed. */
 export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   name: 'remove',
   type: 2,
@@ -163,14 +163,14 @@ export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   answer: DIGEST,
   lane: 'requests',
   rate: 'removals',
-  // an owner may only pass on what another member removes, which is not its fault: its turn bounds what that costs
+  // an owner may only be forwarding another member's removal, so it is not charged for that: its turn limits the cost
   cost: ({ hop, removal }, bytes) => hop === 'owner' || removal.kind !== 'keys' ? removalCost(removal, bytes) : 0,
   subject: ({ removal: { group } }) => ({ group })
 }
 
 export interface Setting { readonly hop: Hop, readonly ticket: Ticket, readonly replacement: Replacement }
 
-/** Has a member store a value in place of what it has, and see to the removal of that. */
+/** Asks a member to store a new value, and to carry out the removal of the old one. */
 export const SET: Message<Setting, number> = {
   name: 'set',
   type: 5,
@@ -182,7 +182,7 @@ export const SET: Message<Setting, number> = {
     for (const tag of tags) fields.shortText(tag)
     return bytes
   },
-  // its bytes are a view of the frame, to be copied by whoever keeps them
+  // the value's bytes are a view of the frame: copy them to keep them
   read: fields => {
     const hop = readHop(fields)
     const ticket = readTicket(fields)
@@ -200,7 +200,7 @@ export const SET: Message<Setting, number> = {
   subject: ({ replacement }) => replacement
 }
 
-/** A {@link SET} that says how its value is written. */
+/** A {@link SET} that names the format of its value. */
 export const SET_IN_FORMAT: typeof SET = {
   ...SET,
   type: 10,
@@ -217,7 +217,7 @@ export const SET_IN_FORMAT: typeof SET = {
 /** As {@link SET_IN_FORMAT}, but answered as soon as the value is stored. A member of protocol 1.0 answers when it has told all others. */
 export const STORE: Message<Setting, void> = { ...SET_IN_FORMAT, name: 'store', type: 12, answer: DONE }
 
-/** Has a member forget what was removed, and confirm that. */
+/** Tells a member of a removal. It forgets the values and confirms. */
 export const FORGET: Message<Announced, void> = {
   name: 'forget',
   type: 4,
@@ -233,23 +233,23 @@ export const FORGET: Message<Announced, void> = {
 
 const asExpiry = <T extends Announced>(announced: T): T => ({ ...announced, removal: { ...announced.removal, isExpiry: true } })
 
-/** A {@link REMOVE} by which values are old, and not gone. A member of protocol 1.0 removes them. */
+/** A {@link REMOVE} that makes values stale instead of deleting them. A member of protocol 1.0 removes them. */
 export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, minor: 1, instead: REMOVE, read: fields => asExpiry(REMOVE.read(fields)) }
 
-/** A {@link FORGET} of what has expired: who told may be no owner of the keys in the view of the member that is told. */
+/** A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the keys. */
 export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, minor: 1, instead: FORGET, read: fields => asExpiry(FORGET.read(fields)) }
 
-/** The kind by which a member is asked to see to a removal. */
+/** Picks the request that asks a member to carry out a removal. */
 export function removing (removal: Removal): typeof REMOVE {
   return isExpiry(removal) ? EXPIRE : REMOVE
 }
 
-/** The kind by which a member is told of a removal. */
+/** Picks the request that tells a member of a removal. */
 export function forgetting (removal: Removal): typeof FORGET {
   return isExpiry(removal) ? FORGET_EXPIRED : FORGET
 }
 
-/** The kind by which a value is set. One that came from a member of protocol 1.0 goes on without a format: nobody has said how it is written. */
+/** Picks the request that sets a value. A value from a member of protocol 1.0 is forwarded without a format, since its format is unknown. */
 export function setting ({ format }: Replacement): typeof SET {
   return format === undefined ? SET : SET_IN_FORMAT
 }
@@ -258,10 +258,10 @@ function isExpiry (removal: Removal): boolean {
   return removal.kind !== 'all' && removal.isExpiry === true
 }
 
-/** Whoever makes a value that the owner of its key does not load. 0 = look again: there is a value by now, or another member owns the key. Odd = the owner has an old value, which whoever renews it may ask for. */
+/** Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a value by now, or another member owns the key. Odd = the owner has a stale value, which the claimant may ask for. */
 export type ClaimId = number
 
-/** Asks the owner of a key for the right to make its value. Answered when nobody else has it. Only {@link NUMBERED_CLAIM} carries the number. */
+/** Asks the owner of a key for the right to make its value. The owner answers when nobody else has that right. Only {@link NUMBERED_CLAIM} carries the number. */
 export const CLAIM: Message<{ readonly group: string, readonly key: string, readonly number?: number }, ClaimId> = {
   name: 'claim',
   type: 15,
@@ -276,7 +276,7 @@ export const CLAIM: Message<{ readonly group: string, readonly key: string, read
 
 /**
  * A {@link CLAIM} that may be sent again. 1. The owner gives the claim; 2. its answer is lost with the stream; 3. the claimant asks again, under the same number, and gets
- * that claim. A member of protocol 1.1 has it wait for its own claim, until `loadTimeout`.
+ * that claim. An owner of protocol 1.1 makes the claimant wait for its own claim, until `loadTimeout`.
  */
 export const NUMBERED_CLAIM: typeof CLAIM = {
   ...CLAIM,
@@ -287,7 +287,7 @@ export const NUMBERED_CLAIM: typeof CLAIM = {
   read: fields => ({ number: readTicket(fields), ...CLAIM.read(fields) })
 }
 
-/** What came of a claim: a value, or nothing. Answered with whether it is kept. */
+/** The outcome of a claim: a value, or nothing. The owner answers whether it keeps the value. */
 export interface Settlement {
   readonly group: string
   readonly id: ClaimId
@@ -305,7 +305,7 @@ export const SETTLE: Message<Settlement, boolean> = {
     for (const tag of made.tags) fields.shortText(tag)
     return made.bytes
   },
-  // its bytes are a view of the frame, as those of a SET
+  // the value's bytes are a view of the frame, as in a SET
   read: fields => {
     const [group, id, isMade] = [fields.shortText(), readTicket(fields), readWhether(fields)]
     if (!isMade) return { group, id }
@@ -339,7 +339,7 @@ export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, 
 }
 
 /**
- * Asks the owner of many keys for their values, as far as it has them: what has to be loaded, or is too long, is asked for by GET then. The keys
+ * Asks the owner of many keys for the values that it has in memory. The asker then uses GET for values that must be loaded or are too long. The keys
  * together are no longer than a GET may be.
  */
 export const GET_MANY: Message<{ readonly group: string, readonly keys: readonly string[] }, FoundValues> = {
@@ -357,19 +357,19 @@ export const GET_MANY: Message<{ readonly group: string, readonly keys: readonly
     onLease: (found, lease) => { found.lease = lease }
   },
   lane: 'requests',
-  // each key is asked for alone then, and waits as any GET
+  // the asker then sends a GET for each key, which waits like any other
   early: ({ keys }) => nothingFound(keys.length),
   waits: 'briefly',
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
 
-/** As {@link GET_MANY}, for values that the member had as the owner before its asker, or still has. */
+/** As {@link GET_MANY}, but a new owner asks a former one for the values that it still has. */
 export const TAKE_MANY: typeof GET_MANY = { ...GET_MANY, name: 'take_many', type: 23 }
 
 export interface KeyOfGroup { readonly group: string, readonly key: string }
 
-/** For which keys the load of a key waits at a member: its loader gets them. */
+/** Asks a member which keys its load of a key is waiting for, because the loader gets them. */
 export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
   name: 'waits',
   type: 19,
@@ -402,40 +402,40 @@ export const KEYS: Message<{ readonly group: string, readonly prefix: string, re
   }),
   lane: 'requests',
   rate: 'questions',
-  // it looks at thousands of them
+  // one page scans thousands of keys
   cost: () => 100,
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
 
-/** Values of one group that another member is to have, all read in one moment. */
+/** Values of one group to send to another member, all read at the same moment. */
 export interface Copies {
-  /** Under which the peer keeps them, as it said last; 0 = it has said none. See cluster/keeper.ts. */
+  /** The number of the bond that the peer keeps them under, from its last answer; 0 = it has named none. See cluster/keeper.ts. */
   readonly bond: number
   readonly group: string
   /** As {@link Replacement.format}. */
   readonly format: string
-  /** Removals of these values that their sender had heard of by then: the newest of each. */
+  /** Removals of these values that the sender had heard of when it read them: the newest of each. */
   readonly heard: readonly Ticket[]
   readonly values: readonly SentValue[]
 }
 
-/** What became of them. */
+/** The peer's answer to {@link Copies}. */
 export interface Copied {
-  /** Under which the peer keeps what comes next; 0 = it cannot keep anything now. */
+  /** The bond to name in the next batch; 0 = the peer cannot keep anything now. */
   readonly bond: number
-  /** false = contact had been lost, and these have to be sent again. */
+  /** false = contact had been lost, and this batch has to be sent again. */
   readonly isKept: boolean
-  /** Whether it has what it was sent before. */
+  /** Whether the peer still has the earlier batches. */
   readonly hasOthers: boolean
-  /** Positions of values that may be old, for all that the peer knows. */
+  /** Positions of values that the peer did not keep, because they may have been removed. */
   readonly refused: readonly number[]
 }
 
-/** So many fields of 16 bits count: values, and removals. */
+/** Limit on the values, and on the removals, in one message: their counts have 16 bits. */
 export const MAX_COPIES = 0xffff
 
-/** Has a member keep second copies. */
+/** Asks a member to keep second copies. */
 export const COPY: Message<Copies, Copied> = {
   name: 'copy',
   type: 20,
@@ -448,7 +448,7 @@ export const COPY: Message<Copies, Copied> = {
       for (const tag of tags) fields.shortText(tag)
       if (i < values.length - 1 || bytes.byteLength <= MAX_PACKED_BYTES) fields.longBytes(bytes)
       else {
-        // a large one, which comes last, has a buffer of its own, and is sent from there
+        // a large last value has its own buffer, so it is sent without copying
         fields.u32(bytes.byteLength)
         return bytes
       }
@@ -459,7 +459,7 @@ export const COPY: Message<Copies, Copied> = {
   read: fields => {
     const copies = { bond: fields.f64(), group: fields.shortText(), format: fields.shortText(), heard: Array.from({ length: fields.u16() }, () => readTicket(fields)) }
     const values: SentValue[] = []
-    // each in the order in which it was written
+    // the properties must stay in the order in which the fields were written
     for (let left = fields.u16(); left > 0; left--) values.push({ key: fields.text(), ttl: ttlOf(fields.u32()), age: fields.f64(), tags: readTags(fields), bytes: fields.longBytes() })
     return { ...copies, values }
   },
@@ -481,7 +481,7 @@ function writeHead (fields: FieldWriter, { bond, group, format, heard }: Omit<Co
   fields.u16(count)
 }
 
-/** As {@link COPY}, with values that are written already. */
+/** As {@link COPY}, for values that are already serialised. */
 export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: PackedValues): typeof COPY {
   const fields = new FieldWriter()
   writeHead(fields, copies, count)
@@ -489,10 +489,10 @@ export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: 
   return { ...COPY, write: () => parts }
 }
 
-/** As {@link COPY}, of keys that the member owns now. */
+/** As {@link COPY}, for keys that the receiver owns now. */
 export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24, minor: 2 }
 
-/** What a member tells of itself to one whose page somebody looks at, once a second; see metrics/figures.ts. */
+/** Asks a member for its figures, once a second while somebody looks at the asker's page; see metrics/figures.ts. */
 export const FIGURES: Message<FiguresQuestion, Figures> = {
   name: 'figures',
   type: 21,
@@ -505,7 +505,7 @@ export const FIGURES: Message<FiguresQuestion, Figures> = {
   mayBeLarge: () => true
 }
 
-/** Has a member keep the last day of one that leaves, for who looks at the cluster; see metrics/day.ts. */
+/** A leaving member asks another to keep its figures of the last day, for the cluster's page; see metrics/day.ts. */
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',
   type: 25,
@@ -528,15 +528,15 @@ export const DISMISS: Message<{ readonly name: string, readonly id: string }, vo
   rate: 'questions'
 }
 
-/** A longer absence travels as this one: the answer is "everything" anyway. */
+/** A longer absence is sent as this value: the answer is "everything" anyway. */
 const MAX_ELAPSED = 0xffffffff
 
-/** The removals that this node may have missed, having been out of touch for so many milliseconds. */
+/** Asks for the removals that this node may have missed while it was out of touch for the given milliseconds. */
 export const CATCH_UP: Message<number, Announced[] | 'all'> = {
   name: 'catch_up',
   type: 6,
   minor: 0,
-  // up, never down: what is told too often does no harm
+  // round up: hearing of a removal twice does no harm
   write: (fields, elapsed) => { fields.u32(elapsed < MAX_ELAPSED ? Math.max(0, Math.ceil(elapsed)) : MAX_ELAPSED) },
   read: fields => fields.u32(),
   answer: MISSED,
@@ -557,7 +557,7 @@ export const PING: Message<void, void> = {
   isUrgent: true
 }
 
-/** Whether a peer has nothing in a group that other members own, on the ring that the mark stands for. What that means is in group/former-owners.ts. */
+/** Asks whether a peer has the ring with the mark `ring`, and no values of the group that other members own. See group/former-owners.ts. */
 export const NOTHING_LEFT: Message<{ readonly group: string, readonly ring: number }, boolean> = {
   name: 'nothing_left',
   type: 11,
@@ -569,7 +569,7 @@ export const NOTHING_LEFT: Message<{ readonly group: string, readonly ring: numb
   subject: ({ group }) => ({ group })
 }
 
-/** Which values that the asker owns a peer has in a group, on the ring that the mark stands for: {@link hash32} of each key. Undefined = its ring is another one, or it has more than `most`. See group/former-owners.ts. */
+/** Asks for which of the asker's keys in a group a peer has values, on the ring with the mark `ring`. The answer is the {@link hash32} of each key; undefined = the peer has another ring, or more than `most` values. See group/former-owners.ts. */
 export const HELD: Message<{ readonly group: string, readonly ring: number, readonly most: number }, readonly number[] | undefined> = {
   name: 'held',
   type: 26,
@@ -584,25 +584,25 @@ export const HELD: Message<{ readonly group: string, readonly ring: number, read
     const count = fields.u32()
     if (!isSaid && count > 0) throw new ProtocolViolationError(`${count} hashes by a member that does not say what it has`)
     const hashes: number[] = []
-    // room is made for what is there, and not for what a frame announces
+    // grow with the data that is really there, not with the count that the frame announces
     while (hashes.length < count) hashes.push(fields.u32())
     return isSaid ? hashes : undefined
   }),
   lane: 'requests',
   rate: 'questions',
-  // it looks through all that it has
+  // the peer scans all its values
   cost: () => 100,
   subject: ({ group }) => ({ group })
 }
 
-// Who has the place on the ring of a member that stops: see cluster/succession.ts.
+// These requests decide who takes a stopping member's place on the ring: see cluster/succession.ts.
 
-/** Whether a cluster has been there for a while; 'other' = it is that of another application. */
+/** Whether a cluster has existed for a while; 'other' = it belongs to another application. */
 export type ClusterAge = 'new' | 'old' | 'other'
 
 const AGES = ['new', 'old', 'other'] as const satisfies readonly ClusterAge[]
 
-/** Whether a process that joins now may wait for such a place. Names the application that it runs; empty = its user named the cluster. */
+/** A joining process asks whether the cluster is old enough to wait for a stopping member's place. It names its application; empty = its user named the cluster. */
 export const ESTABLISHED: Message<string, ClusterAge> = {
   name: 'established',
   type: 27,
@@ -614,7 +614,7 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
   rate: 'tables'
 }
 
-/** Whether a peer is to have the place of this member, which is about to stop and has so much weight. It is brought the values first. */
+/** A member that is about to stop sends its weight, and asks whether the peer will take its place. If so, it sends its values first. */
 export const HEIR: Message<number, boolean> = {
   name: 'heir',
   type: 29,
@@ -625,7 +625,7 @@ export const HEIR: Message<number, boolean> = {
   rate: 'tables'
 }
 
-/** Has a peer take the place of this member, which is about to stop, unless it has one. */
+/** Asks a peer to take the place of this stopping member, unless the peer has a place already. */
 export const SUCCEED: Message<{ readonly name: string, readonly weight: number }, boolean> = {
   name: 'succeed',
   type: 28,
@@ -636,15 +636,15 @@ export const SUCCEED: Message<{ readonly name: string, readonly weight: number }
   rate: 'tables'
 }
 
-/** Of a peer id as text. */
+/** Limit on a peer id as text. */
 const MAX_PEER_ID_BYTES = 128
 
-/** What a peer says of another member: it answers; it does not, for whatever reason; or its host refuses, as it does once the process has ended. */
+/** The result of probing a member: it answers; it is silent, for whatever reason; or its host refuses connections, as it does once the process has ended. */
 export type Probed = 'answers' | 'silent' | 'gone'
 
 const PROBED = ['gone', 'answers', 'silent'] as const satisfies readonly Probed[]
 
-/** Has a peer ping another member, by its id. What the peer hears is not about itself, so it may have been given up. Members of 9a2b0c8 only tell whether it answers. */
+/** Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up is asked too. Older members only tell whether the member answers. */
 export const PROBE: Message<string, Probed> = {
   name: 'probe',
   type: 8,
@@ -670,7 +670,7 @@ export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBo
   frames.frame(content.type, id, ...partsOf(content, value))
 }
 
-/** A message whose question is written now: what it is about may be somewhere else when it leaves. @param bytes - that it takes, about */
+/** Serialises the question now, because the memory that it points to may be reused before the message is sent. @param bytes - its approximate size */
 export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: number): Message<Q, A> {
   const parts = partsOf(message, question, bytes)
   return { ...message, write: () => parts }
@@ -683,7 +683,7 @@ function partsOf<T> (content: FrameBody<T>, value: T, bytes?: number): readonly 
   return rest instanceof Uint8Array ? [fields.bytes, rest] : rest
 }
 
-/** @throws ProtocolViolationError when the frame is not exactly that */
+/** @throws ProtocolViolationError unless the frame is exactly one body of this type */
 export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
   const { type, maxBytes = Infinity } = content
   if (typeOf(frame) !== type) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
@@ -709,7 +709,7 @@ function writeRemoval (fields: FieldWriter, removal: Removal): void {
   for (const key of removal.keys) fields.text(key)
 }
 
-/** @returns whether it was not too much */
+/** @returns whether the list fits */
 function writeMissed (fields: FieldWriter, missed: readonly Announced[]): boolean {
   if (missed.length > MAX_LOGGED_REMOVALS) return false
   fields.u8(0).u32(missed.length)
@@ -727,7 +727,7 @@ function fitsOneFrame (removal: Removal): boolean {
   return removal.kind !== 'keys' || (removal.keys.length > 0 && removal.keys.length <= MAX_BATCH_KEYS)
 }
 
-/** Keys and tags that it names, as the log counts them. */
+/** How many entries a removal counts as in the log: one per key, otherwise one. */
 function weightOf (removal: Removal): number {
   return removal.kind === 'keys' ? removal.keys.length : 1
 }

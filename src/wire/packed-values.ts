@@ -1,11 +1,11 @@
-// Many values of one member, as COPY has them (messages.ts), written from where they lie: an object for each would cost more than to send it.
+// Writes many values in the layout of COPY (messages.ts), straight from the arena: an object per value would cost more than sending it.
 
 import { MAX_COPIES_BYTES } from '../constants.js'
 import { ttlCode } from './frames.js'
 import type { Memory } from '../cache/arena.js'
 import type { ValuePacker } from '../cache/estate.js'
 
-/** Of a value, beside key, tags and bytes. */
+/** Bytes per value, in addition to its key, tags and content. */
 const HEAD_BYTES = 19
 const ASCII_END = 128
 

@@ -10,7 +10,7 @@ import type { HttpFields } from '../errors.js'
 import type { Failure } from './frames.js'
 import type { PeerId } from '@libp2p/interface'
 
-/** What a requester is told about an error here. */
+/** Converts a local error into the failure that the requester is sent. */
 export function toFailure (err: unknown): Failure {
   if (err instanceof LoadError) return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause) }
   if (err instanceof CodecError) return { status: Status.codecFailed, message: messageOf(err.cause) }
@@ -24,12 +24,12 @@ export function toFailure (err: unknown): Failure {
 }
 
 const codec = messagePack<Record<string, unknown>>()
-/** What web frameworks read; an error may have it from its class. */
+/** Properties that web frameworks read; an error may inherit them from its class. */
 const HTTP_FIELDS: ReadonlyArray<keyof HttpFields> = ['status', 'statusCode', 'expose', 'headers']
-/** Of one property: a `code` or a `status`, and not the whole request that failed. */
+/** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
 const MAX_DETAIL_BYTES = 1_024
 
-/** What an error has beside its message that is plain data: `code`, `status` and the like, also where its class has them. Its name, or that of its class, where it is no mere Error. */
+/** Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited. Includes its name or class name, unless that is 'Error'. */
 function detailsOf (thrown: unknown): Uint8Array | undefined {
   if (typeof thrown !== 'object' || thrown === null) return undefined
   const details: Record<string, unknown> = {}
@@ -44,13 +44,13 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
       left -= bytes
       details[name] = value
     } catch {
-      // a getter that throws, or no data: the message has arrived all the same
+      // a getter threw, or the value cannot be encoded: skip it, the message still arrives
     }
   }
   return Object.keys(details).length === 0 ? undefined : codec.encode(details)
 }
 
-/** Its own name, or that of its class, of which few have set one. */
+/** The error's own name, or else the name of its class, since few classes set `name`. */
 function nameOf (thrown: object): unknown {
   const { name } = thrown as { name?: unknown }
   if (!(thrown instanceof Error) || Object.hasOwn(thrown, 'name') || typeof thrown.constructor !== 'function') return name
@@ -62,7 +62,7 @@ function plainHeaders (headers: unknown): unknown {
   return headers instanceof Headers ? Object.fromEntries(headers) : headers
 }
 
-/** Whether a property is one's own, and not what every error has. */
+/** Whether to send a property: `name`, and any that errors do not all have. */
 function isDetail (name: string): boolean {
   return name === 'name' || !(name in Error.prototype || ['stack', 'cause'].includes(name))
 }
@@ -71,7 +71,7 @@ function isPlainData (value: unknown): boolean {
   return value !== undefined && (typeof value !== 'object' || value === null || Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)
 }
 
-/** As it was thrown, as far as it travels. */
+/** Rebuilds the thrown error from its message and details. */
 function causeOf (message: string, details: Uint8Array | undefined): Error {
   const cause = new Error(message)
   if (details === undefined) return cause
@@ -85,7 +85,7 @@ function causeOf (message: string, details: Uint8Array | undefined): Error {
   return cause
 }
 
-/** As much of a text as fits, in UTF-8, cut between characters: bytes 10xxxxxx continue one. */
+/** Encodes as much of a text as fits in UTF-8, and cuts between characters: bytes 10xxxxxx continue one. */
 export function cutText (text: string): Buffer {
   // no character has less than one byte, so longer texts need not be encoded whole
   const bytes = Buffer.from(text.slice(0, MAX_MESSAGE_BYTES + 1))
@@ -94,19 +94,19 @@ export function cutText (text: string): Buffer {
   return bytes.subarray(0, end)
 }
 
-/** The two numbers of a value that is too large; what is none was sent by somebody who does not keep to the protocol. */
+/** Parses the size and the limit of a value that is too large. The defaults cover a peer that breaks the protocol. */
 function sizesIn (message: string): { bytes: number, limit: number } {
   const [bytes, limit] = message.split(' ').map(Number)
   return { bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES }
 }
 
-/** The members that a removal did not reach; of many, the first ones. */
+/** Parses the members that a removal did not reach. A long list has only the first ones. */
 function peersIn (message: string): PeerId[] {
   // the last one may have been cut off in its middle
   return message.split(' ').flatMap(id => parsePeerId(id) ?? [])
 }
 
-/** A failure that came over the wire, as the error it was there. Unknown statuses are failures as well. */
+/** A failure from another member; `toError` rebuilds the error. An unknown status becomes a plain Error. */
 export class RemoteFailure {
   readonly status: number
   readonly message: string

@@ -1,6 +1,6 @@
 // What a removal names.
 
-/** With `isExpiry` the owner keeps the value, which is old from then on. For all others, and for members of protocol 1.0, it is a removal like any other. */
+/** With `isExpiry` the owner keeps the value as a stale one. All other members, and owners of protocol 1.0, treat it as a normal removal. */
 export type Removal =
   | { readonly kind: 'keys', readonly group: string, readonly keys: readonly string[], readonly isExpiry?: true }
   | { readonly kind: 'tag', readonly group: string, readonly tag: string, readonly isExpiry?: true }
@@ -24,18 +24,18 @@ export function namesOf (removal: Removal): readonly string[] {
   }
 }
 
-/** What a name takes in memory at the most: two bytes for each code unit. */
+/** The most memory that a name takes: two bytes for each code unit. */
 export function bytesOf (name: string): number {
   return 2 * name.length
 }
 
 /**
- * Tells one removal from another wherever it turns up, so that nobody works on it twice: a random
+ * Identifies a removal on every member, so that none works on it twice: a random
  * whole number below 2⁵³.
  */
 export type Ticket = number
 
-/** Which member sees to a removal: 'owner' = the owner in the view of the member that is asked, which passes the rest on once; 'forwarded' = the member that is asked, in any case. */
+/** Which member carries out a removal: 'owner' = the owner in the receiver's view, so the receiver may forward it once; 'forwarded' = the receiver itself. */
 export type Hop = 'owner' | 'forwarded'
 
 /** A removal as members tell each other of it. */
@@ -44,11 +44,11 @@ export interface Announced {
   readonly removal: Removal
 }
 
-/** A value to be stored at its owner, everything else of the key being removed. */
+/** A value to store at its owner, while all other values of the key are removed. */
 export interface Replacement {
   readonly group: string
   readonly key: string
-  /** Where it came over the wire, a view of the frame: valid during the call, to be copied by whoever keeps it. */
+  /** If the value came over the wire, this is a view of the frame, valid only during the call: copy it to keep it. */
   readonly bytes: Uint8Array
   readonly ttl: number
   readonly tags: readonly string[]
@@ -56,7 +56,7 @@ export interface Replacement {
   readonly format?: string | undefined
 }
 
-/** What a removal costs the members that are told of it, in removals of one short key. @param bytes - of its frame */
+/** What a removal costs the members that are told of it, in removals of one short key. @param bytes - the length of its frame */
 export function removalCost (removal: Removal, bytes: number): number {
   const named = removal.kind === 'keys' ? removal.keys.length / KEYS_PER_COST : WIDE_COST
   return 1 + named + bytes / BYTES_PER_COST
@@ -64,5 +64,5 @@ export function removalCost (removal: Removal, bytes: number): number {
 
 const KEYS_PER_COST = 4
 export const BYTES_PER_COST = 1024
-/** Of a tag, or a whole group: all that a member holds is looked through. */
+/** The cost of removing a tag or a whole group, which may touch all that a member holds. */
 const WIDE_COST = 1_000

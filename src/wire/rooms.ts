@@ -1,13 +1,13 @@
-// What a node has set aside for large values.
+// A node's memory budgets for large values in transit.
 
 import { ARRIVAL_PATIENCE, MAX_ALL_INCOMING_BYTES, MAX_ALL_LONG_BYTES, SLOWEST_ARRIVAL } from '../constants.js'
 import { OverloadedError } from '../errors.js'
 import type { Clock } from '../clock.js'
 
 export class Rooms {
-  /** For what waits to be sent. */
+  /** The budget for values that wait to be sent. */
   readonly outgoing = new Room(MAX_ALL_LONG_BYTES)
-  /** For what is being put together. */
+  /** The budget for values that are being received. */
   readonly incoming: IncomingValues
 
   constructor (clock: Clock) {
@@ -15,7 +15,7 @@ export class Rooms {
   }
 }
 
-/** What came of a value for which there was no room. */
+/** The error for an incoming value that got no room. */
 export function leftOut (): OverloadedError {
   return new OverloadedError('too many large values arrive at once')
 }
@@ -33,7 +33,7 @@ export class Room {
     return this.#taken
   }
 
-  /** Whether so many more fit: one value always does. */
+  /** Whether `bytes` more fit. An empty room takes a value of any size. */
   has (bytes: number): boolean {
     return this.#taken === 0 || this.#taken + bytes <= this.#most
   }
@@ -47,16 +47,16 @@ export class Room {
   }
 }
 
-// The large values that a node puts together at a time, on all its streams. Where there is no room for one more, those make
-// way that come too slowly: otherwise a peer that announces values and never sends them would keep out everybody else's.
+// The large values that a node is receiving, on all its streams. If there is no room for another one, values that arrive
+// too slowly are dropped: otherwise a peer that announces values and never sends them would keep out everybody else's.
 /** A value that was admitted. */
 export class IncomingValue {
   readonly #clock: Clock
-  /** When it is too slow, unless more has come by then. */
+  /** The value counts as late after this time, unless more bytes arrive. */
   #lateAt: number
   /** Gives its room back. */
   readonly end: () => void
-  /** Another one gets its room. */
+  /** Drops the value, so that another one gets its room. */
   readonly makeWay: () => void
 
   constructor (clock: Clock, end: () => void, makeWay: () => void) {
@@ -70,7 +70,7 @@ export class IncomingValue {
     return this.#clock.now() > this.#lateAt
   }
 
-  /** What came quickly does not count for later: a value that stops just before its end is late, too. */
+  /** Extends the deadline, but to at most ARRIVAL_PATIENCE from now: a fast value that stalls just before its end is late, too. */
   came (bytes: number): void {
     this.#lateAt = Math.min(this.#lateAt + bytes / SLOWEST_ARRIVAL * 1_000, this.#clock.now() + ARRIVAL_PATIENCE)
   }
@@ -94,8 +94,8 @@ export class IncomingValues {
   }
 
   /**
-   * @param bytes - as announced
-   * @param onMakeWay - it has no room any more
+   * @param bytes - the announced size
+   * @param onMakeWay - called if the value loses its room to another one
    * @returns undefined = there is no room
    */
   admit (bytes: number, onMakeWay: () => void): IncomingValue | undefined {
