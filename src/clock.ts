@@ -1,4 +1,4 @@
-// Time as a value that is handed in, so that rules about time are tested without waiting for it.
+// Code gets its clock as a parameter, so that tests of rules about time need not wait.
 
 import * as timers from 'node:timers'
 
@@ -11,11 +11,11 @@ export interface Clock {
   /** Runs `task` once, `ms` milliseconds from now. */
   setTimeout (task: () => void, ms: number): Timer
   clearTimeout (timer: Timer): void
-  /** As the function below. Absent = that. */
+  /** Replaces the module's function `nextRound`, which is the default. */
   nextRound? (task: () => void): void
 }
 
-// Kept as they are when this module is loaded. Tests of an application put fake timers in place of the global ones, and members have to go on
+// This module saves the real timers when it loads. An application's tests may install fake timers, and members must go on
 // talking to each other meanwhile.
 const { setTimeout, clearTimeout, setImmediate } = timers
 const { hrtime } = process
@@ -23,7 +23,7 @@ const nextTick = process.nextTick.bind(process)
 
 /** The process's monotonic clock. Its timers do not keep the process alive. */
 export const systemClock: Clock = {
-  // a third quicker than performance.now(), and each get from memory looks at it
+  // hrtime() is a third quicker than performance.now(), and each get from memory reads the clock
   now: () => {
     const time = hrtime()
     return time[0] * 1e3 + time[1] / 1e6
@@ -36,7 +36,7 @@ export const systemClock: Clock = {
 /** Runs a task in the next round of the event loop. */
 export const nextRound: (task: () => void) => void = setImmediate
 
-/** Resolves in the next round of the event loop, or of the one that a clock has in its place. */
+/** Resolves in the next round of the event loop, or in the clock's own `nextRound` if it has one. */
 export function untilNextRound (clock: Clock): Promise<void> {
   return new Promise(resolve => {
     if (clock.nextRound === undefined) nextRound(resolve)
@@ -47,7 +47,7 @@ export function untilNextRound (clock: Clock): Promise<void> {
 /** Runs a task when the present one has ended, before anything else. */
 export const rightAfter: (task: () => void) => void = queueMicrotask
 
-/** Called from a promise's callback, runs a task when no such callback is left: promises that settle together reach their ends one after the other, and {@link rightAfter} would come between two. */
+/** Call this from a promise callback: the task runs when no promise callback is left. Promises that settle together finish one after the other, and {@link rightAfter} would run between two of them. */
 export const afterPromises: (task: () => void) => void = nextTick
 
 /** Resolves `ms` milliseconds from now. */
@@ -56,8 +56,8 @@ export function pause (clock: Clock, ms: number): Promise<void> {
 }
 
 /**
- * Settles as `work` does, or, where that takes longer than `ms` milliseconds, with what `onLate` returns or throws. The work goes on
- * then, and its outcome is ignored.
+ * Settles as `work` does. If `work` takes longer than `ms` milliseconds, settles with what `onLate` returns or throws; the work
+ * goes on, and its outcome is ignored.
  */
 export function within<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate: () => L): Promise<T | L> {
   return new Promise(resolve => {

@@ -1,33 +1,33 @@
 // Every limit and default in one place, with the reason for its size. Milliseconds and bytes.
 
-/** Of this package, as package.json has it. */
+/** This package's version, as in package.json. */
 export const VERSION = '0.1.0'
 
-/** Version of the wire protocols; part of every protocol id and of the gossip topic. Requests have newer ones beside it: see wire/frames.ts. */
+/** Version of the wire protocols; part of every protocol id and of the gossip topic. The request protocol also has newer versions: see wire/frames.ts. */
 export const PROTOCOL_VERSION = '1.0.0'
 
 export const DEFAULT_CLUSTER = 'default'
 
 /** How long a peer may stay silent with a request open. */
 export const DEFAULT_RPC_TIMEOUT = 10_000
-/** Opening a connection and a stream; libp2p's own default is 10 s, too long for a get to wait. */
+/** Time to open a connection and a stream; libp2p's own default is 10 s, too long for a get to wait. */
 export const CONNECT_TIMEOUT = 5_000
 /** After a failed connect a peer is not tried again for this long, so that a burst of gets makes one attempt. */
 export const CONNECT_PAUSE = 100
 
-/** Main + hot cache of a group, keys and bookkeeping counted. */
 /** Names how `messagePack()` writes values. */
 export const DEFAULT_FORMAT = 'messagepack'
+/** Main + hot cache of a group, keys and bookkeeping counted. */
 export const DEFAULT_MAX_BYTES = 64 * 1024 * 1024
-/** Of hot caches, unless told otherwise: as many copies as there is memory for. */
+/** Default item limit of a hot cache: so high that memory is the real limit. */
 export const DEFAULT_HOT_MAX_ITEMS = 2 ** 24
-/** Removals reach every copy, so none has to end. But an owner does not hear that a copy is in use, and by then would take its value for one that nobody wants. */
+/** Removals reach every copy, so copies need not expire. But an owner does not see that a copy is in use, and after this time would consider its value unwanted. */
 export const DEFAULT_HOT_TTL = 10 * 60_000
-/** Values that a member loads in place of owners that it cannot ask. */
+/** Values per group that a member keeps after it loaded them because it could not ask their owners. */
 export const MAX_STAND_INS = 10_000
 /**
- * Members that are asked for a value, one after the other, before it is loaded by who wants it: the owner, its successor, and where
- * the host of a successor says that the process is gone, the next. As many as are likely to die at once.
+ * Members that a get asks, one after the other, before this process loads the value itself: the owner, its successor, and, if
+ * the successor's host says that the process is gone, the next one. As many as are likely to die at once.
  */
 export const MAX_ASKED = 4
 /** How long a member keeps a value that it loaded because the owner could not be asked. The ring has forgotten a dead owner by then. */
@@ -43,18 +43,18 @@ export const DEFAULT_MAX_BATCH = 1_000
 /** Loads of one group that run at a time, and how many more may wait for their turn. */
 export const DEFAULT_MAX_CONCURRENT_LOADS = 1_000
 export const MAX_QUEUED_LOADS = 16_384
-/** A load waits for its turn for no longer, and is refused at once where it would have to: as long as it may take by default, once it runs. */
+/** Longest wait of a load for its turn; a load that would wait longer is refused at once. Equal to the time that a running load may take by default. */
 export const MAX_LOAD_WAIT = DEFAULT_LOAD_TIMEOUT
-/** More loads come than can be done when the queue grows for twice as long, or turns some away for as long; see group/load-queue.ts. */
+/** The load queue counts as overloaded when it has grown for twice this time, or has refused loads for this time; see group/load-queue.ts. */
 export const OVERLOAD_PATIENCE = 1_000
-/** Then only those are let in that will have their turn within this time. */
+/** An overloaded queue admits only loads that will have their turn within this time. */
 export const OVERLOADED_WAIT = 500
 /**
- * Calls of one group at one node that wait for a value, the keys of batches each for itself; one more is refused with OverloadedError.
- * A call that waits takes up to 1 KiB, so that they take 64 MiB; it is as many as may wait for four other members.
+ * Calls of one group at one node that wait for a value; each key of a batch counts as one. One more is refused with OverloadedError.
+ * A waiting call takes up to 1 KiB, so all take 64 MiB. The number equals the requests that may wait for four other members.
  */
 export const MAX_WAITING_GETS = 65_536
-/** Keys that expire together are loaded together; each lives up to this part shorter than its ttl. */
+/** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
 export const TTL_JITTER = 0.1
 /** Failed loads that a group remembers. */
 export const MAX_REMEMBERED_FAILURES = 4_096
@@ -73,33 +73,33 @@ export const LEASE = 5_000
  * from memory. Less than it takes the others to give a frozen member up and put a new owner in its place.
  */
 export const MAX_STANDSTILL = 2_000
-/** A removal, or a catch-up, that has not come to an end by then never does. */
+/** A removal or a catch-up is given up after this time. */
 export const INVALIDATION_TIMEOUT = 30_000
-/** So much further than it is asked for goes what a member tells of removals that were missed; see coherence/removal-memory.ts. */
+/** A member that reports missed removals looks this much further back than it was asked to; see coherence/removal-memory.ts. */
 export const MISSED_MARGIN = 2 * LEASE
-/** Milliseconds that it takes at the most to find out whether large packets arrive at a peer; see peer/passage.ts. */
+/** Longest time to find out whether large packets reach a peer; see peer/passage.ts. */
 export const LARGE_TEST_TIME = 2_250
-/** Of a value that goes to a peer all the same where large packets are lost, with what waits before it: in small ones that takes a third of a second. */
+/** Largest value, plus the bytes queued before it, that is still sent to a peer when large packets are lost. In small packets it takes a third of a second. */
 export const MAX_SMALL_BYTES = 64 * 1024
 /** A member that is asked what was missed has to answer within this time. */
 export const CATCH_UP_TIMEOUT = 3_000
-/** One that was frozen is a member again by then to those that had given it up. */
+/** Within this time, a member that was frozen has rejoined the members that had given it up. */
 export const REJOIN_TIME = 30_000
-/** Keys and tags in the log of removals; who missed more drops what it holds. */
+/** Keys and tags in the log of removals. A member that missed more drops what it holds. */
 export const MAX_LOGGED_REMOVALS = 16_384
-/** And the most that their names may take: that many of a kilobyte. Without it, the longest keys would make it a gigabyte. */
+/** Bytes of the keys and tags in that log: a kilobyte for each. Without this limit, the longest keys would take a gigabyte. */
 export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
-/** What was removed longer ago is forgotten, so that a node does not fill that memory in the course of hours. Who was away for longer drops what it holds. */
+/** The log forgets older removals, so that it does not fill up in the course of hours. A member that was away for longer drops what it holds. */
 export const REMOVALS_KEPT_FOR = 10 * 60_000
-/** Keys, tags and groups of which a member remembers when they were last removed, by 32 bytes each. What was removed before counts as removed when a value is handed over. */
+/** Keys, tags and groups whose last removal time a member remembers, at 32 bytes each. In a hand-over, a value older than that memory counts as removed. */
 export const MAX_RECENT_REMOVALS = 65_536
 /** Removals that a member remembers having worked on, so that it does not do so again. */
 export const MAX_TICKETS = 262_144
 /** Keys in one frame: of a GET, or of a removal. */
 export const MAX_BATCH_KEYS = 4_096
-/** UTF-16 code units of the keys that a member is asked for together: the question is no frame that leaves in parts. */
+/** UTF-16 code units of the keys in one request for several keys: such a request is not sent in parts. */
 export const MAX_ASKED_UNITS = 20_000
-/** UTF-16 code units of the keys of one removal that names several, and bytes of its frame: three for each of these, and a little. A frame is worked on in one go. */
+/** UTF-16 code units of the keys in one removal, and the bytes of its frame: three per code unit, plus a little. A member processes a frame without a pause. */
 export const MAX_BATCH_UNITS = 1024 * 1024
 export const MAX_REMOVAL_BYTES = 4 * MAX_BATCH_UNITS
 /** Keys travel with a 16-bit length. */
@@ -115,10 +115,10 @@ export const MAX_SERVED_REQUESTS = MAX_PENDING_REQUESTS
 export const MAX_OUTBOX_BYTES = 64 * 1024 * 1024
 /** Bytes of large values that wait to be sent to one peer, part by part; one more value is refused with OverloadedError. */
 export const MAX_LONG_BYTES = 256 * 1024 * 1024
-/** Bytes of large values that wait to be sent to all peers together, and of those that arrive and are put together from their parts: eight of the largest each. */
+/** Bytes of large values, for all peers together, that wait to be sent, and that are being reassembled from their parts. Each limit holds eight of the largest values. */
 export const MAX_ALL_LONG_BYTES = 512 * 1024 * 1024
 export const MAX_ALL_INCOMING_BYTES = 512 * 1024 * 1024
-/** A large value of which fewer bytes a second came, for so many milliseconds, makes way when there is no room for another one. */
+/** When there is no room for another incoming large value, one is dropped that has arrived at fewer bytes a second than this, for this many milliseconds. */
 export const SLOWEST_ARRIVAL = 1024 * 1024
 export const ARRIVAL_PATIENCE = 10_000
 /**
@@ -126,57 +126,57 @@ export const ARRIVAL_PATIENCE = 10_000
  * always taken.
  */
 export const MAX_SERVED_BYTES = 64 * 1024 * 1024
-/** Streams for requests of one peer, over all its connections. It needs one; others are there while an old one is being closed. */
+/** Request streams of one peer, over all its connections. A peer needs one, and has more only while an old one is closing. */
 export const MAX_PEER_STREAMS = 4
-/** Connections of one peer. Two that dial each other at once have two for a moment; some may be dead, and not known to be. */
+/** Connections of one peer. Peers that dial each other at once have two for a moment, and some connections may be dead unnoticed. */
 export const MAX_PEER_CONNECTIONS = 8
-/** A peer that has read nothing of what waits for it for so long is not waited for. */
+/** This node stops waiting for a peer that has read none of its queued bytes for this long. */
 export const MAX_UNREAD_TIME = 10_000
-/** And so long before that, nothing more is read of what it asks: what is loaded for it would wait, too. */
+/** When a peer has read nothing for this long, this node stops reading its requests: their answers would only queue up, too. */
 export const UNREAD_PATIENCE = 500
-/** Bytes that wait to be written to one connection, below its streams: what libp2p says by itself, to one that does not read. */
+/** Bytes that wait to be written to one connection, below its streams. This limits libp2p's own messages to a peer that does not read. */
 export const MAX_CONNECTION_BYTES = 64 * 1024 * 1024
 /**
- * What may be under way on a stream, and so the longest frame of the multiplexer. Large values fill it, and what is short waits behind
- * them for as long as a peer that is busy takes for so much; with 16 MiB that was longer than a lease. At 20 ms from one host to
- * another it is still 100 MB a second. libp2p ends a stream of which more is unread, so the two are the same.
+ * Bytes in flight on a stream, and so the longest frame of the multiplexer. Large values fill this window, and short messages wait behind
+ * them until a busy peer has read that much; with 16 MiB that takes longer than a lease. At 20 ms between two hosts the window
+ * still allows 100 MB a second. libp2p ends a stream that has too many unread bytes, so that limit has the same size.
  */
 export const STREAM_BYTES = 2 * 1024 * 1024
-/** Bytes on a stream before it is known what it is for. */
+/** Bytes that a peer may send on a stream before its protocol is chosen. */
 export const MAX_NEGOTIATION_BYTES = 64 * 1024
 /**
- * Messages by which two ends agree on a protocol. Members take five at the most: gossipsub has four protocols, and there may be as many
- * secrets. What identify tells is read in the same way, and comes in ten at the most.
+ * Messages by which two ends agree on a protocol. Members need five at the most: gossipsub has four protocols, and there may be as many
+ * secrets. Messages of the identify protocol count, too; it sends ten at the most.
  */
 export const MAX_NEGOTIATION_MESSAGES = 32
-/** Bytes that the length of one of them takes. Honest ones take two. */
+/** Bytes of the length prefix of such a message. Honest peers need two. */
 export const MAX_NEGOTIATION_LENGTH = 4
-/** Bytes that are taken of somebody who has not proved who it is. A handshake takes less than one kilobyte; what is sent right behind it may count. */
+/** Bytes accepted from a peer that has not proved who it is. A handshake takes less than one kilobyte; data sent right behind it may count, too. */
 export const MAX_HANDSHAKE_BYTES = 16 * 1024
 /** Handshakes that are under way at a time. Cluster members come from one or few hosts, all at once after a deploy; libp2p's own limit is 10. */
 export const MAX_PENDING_CONNECTIONS = 1_000
 /** Handshakes of one host that are under way at a time, of MAX_PENDING_CONNECTIONS in all. */
 export const MAX_PENDING_PER_HOST = 250
 /**
- * Connections of one host that came to nothing, or ended so many milliseconds after they began: so many at once, and so many more in
- * each second after that. Those beyond are ended before the handshake, which is what costs. Members that share a host
- * with somebody who goes on and on wait their turn with it; the connections that they have stay.
+ * A connection is fleeting if it failed, or ended within FLEETING_TIME. One host may have a burst of so many, and then so many
+ * per second. Further connections are closed before the handshake, which is the costly part. Members that share a host
+ * with such a client share its limit; their open connections stay.
  */
 export const FLEETING_BURST = 128
 export const FLEETING_PER_SECOND = 4
 export const FLEETING_TIME = 2_000
-/** Hosts that are remembered for that. */
+/** Hosts whose fleeting connections are counted. */
 export const MAX_FLEETING_HOSTS = 1_000
-/** Streams of one peer at a time on which it swaps tables, and makes offers. */
+/** Streams that one peer may have open at a time to swap member tables, and to offer values. */
 export const MAX_TABLE_STREAMS = 4
 export const MAX_OFFER_STREAMS = 4
-/** Bytes of offers that have come and are not looked at yet; then the stream is not read. */
+/** Bytes of received offers that wait to be processed. Past this, the stream is not read. */
 export const MAX_WAITING_OFFER_BYTES = 1024 * 1024
 
-/** So many offences within OFFENCE_WINDOW cost a peer no more than the stream that they were made on. One more, and it is refused. */
+/** Up to this many offences within OFFENCE_WINDOW cost a peer only the stream on which it made them. After one more, the peer is refused. */
 export const MAX_FORGIVEN_OFFENCES = 2
 export const OFFENCE_WINDOW = 60_000
-/** How long it is refused: the n-th time for min(MAX_REFUSAL, MIN_REFUSAL · 2ⁿ⁻¹). */
+/** How long such a peer is refused: the n-th time for min(MAX_REFUSAL, MIN_REFUSAL · 2ⁿ⁻¹). */
 export const MIN_REFUSAL = 5_000
 export const MAX_REFUSAL = 5 * 60_000
 /** A peer that has behaved for so long after it was let in again has a clean record. */
@@ -206,9 +206,9 @@ export const LIST_TIMEOUT = 30_000
 export const MIN_SECRET_BYTES = 8
 /** Two are enough for a rotation; each costs a stretching at the start. */
 export const MAX_SECRETS = 4
-/** Refused connections of one address are in the log once in this time. */
+/** Refused connections of one address are logged once in this time. */
 export const REFUSAL_LOG_INTERVAL = 60_000
-/** Addresses that are in the log for refused connections at a time; more are refused without a word. */
+/** Addresses whose refused connections are logged at a time; further addresses are refused silently. */
 export const MAX_LOGGED_REFUSALS = 1_000
 
 /** Members that a node keeps track of, dead ones included. */
@@ -220,46 +220,46 @@ export const MAX_RECORD_BYTES = 8_192
 /** A dead or gone member is remembered for this long, so that late news does not bring it back. */
 export const TOMBSTONE_TTL = 10 * 60_000
 
-/** Milliseconds for which new values are gathered, at the most, whose second copies are sent together. */
+/** Longest time for which a member collects new values in order to send their second copies together. */
 export const COPY_DELAY = 200
-/** Of second copies in one frame, unless one alone is larger: a frame that long is not cut. */
+/** Bytes of second copies in one frame, unless a single value is larger. A frame of this size is not split into parts. */
 export const MAX_COPIES_BYTES = 56 * 1024
-/** That are sent to one member in a millisecond where nobody waits for them: 16 MiB a second. */
+/** Bytes of second copies sent to one member per millisecond while nobody waits for them: 16 MiB a second. */
 export const COPIED_BYTES_PER_MS = 16 * 1024
-/** Milliseconds between two looks whether a member has the second copies still that it was sent; one that was silent is tried again then. */
+/** Interval of the check that a member still has the second copies that it was sent. Each check also retries a member that was silent. */
 export const COPY_CHECK = 2_000
-/** A `set` waits no longer for a second copy. While its member is silent, the next ones do not wait at all. */
+/** Longest wait of a `set` for its second copy. While the member for that copy is silent, later sets do not wait at all. */
 export const COPY_PATIENCE = 1_000
 /**
- * After the loss of a machine the members that are left have so much to do that some fall silent for a second or two. So a silent member that was heard within this time counts as
- * busy, and those who want its second copies wait for it. Members that died with the machine have been silent for longer when they are given up.
+ * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a silent member that was heard within this time counts as
+ * busy, and members that want its second copies wait for it. Members that died with the machine have been silent for longer when they are given up.
  */
 export const BUSY_FOR = 3_000
 
-/** For so long after a change of the ring values are kept for their new owners, who ask for them before they ask the origin. */
+/** For this long after a change of the ring, former owners keep values for the new owners, which ask for them before they load. */
 export const TAKE_OVER_WINDOW = 60_000
 /**
- * For so long after a change of the ring, members ask for values where these were before: the former owner has them, and a process that has just started is
- * busy with itself. Most of what moved has arrived by then.
+ * For this long after a change of the ring, members still ask the former owner of a key: it has the value, and a process that has just started is
+ * busy starting. Most moved values have arrived by then.
  */
 export const READ_DELAY = 3_000
 /** Former owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
-/** The same in a group without a loader, where whoever asks is told that there is no value: as long as gets wait for a frozen owner. */
+/** Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets wait for a frozen owner. */
 export const TAKE_OVER_PATIENCE = LEASE
-/** Earlier rings that are remembered for that: each member that stops makes two, and many may stop at once. */
+/** Earlier rings that a member remembers in order to find former owners. Each member that stops makes two, and many may stop at once. */
 export const MAX_PAST_RINGS = 128
 /** How long the ring has to be quiet before values are handed over without being asked for. */
 export const HAND_OVER_DELAY = 100
-/** A process that has just joined counts as ready when it has what is its own, or after so many milliseconds. */
+/** A process that has just joined counts as ready when it has received the values of its keys, or after this time. */
 export const SETTLE_PATIENCE = 2_000
 /** How long handing over may hold up a stop. */
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
-/** How much is handed over at a stop, keys and bookkeeping counted. */
+/** Bytes handed over at a stop, keys and bookkeeping counted. */
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
-/** Keys that a member is offered, or asked for, together where there is time: a process that has just started answers no get for ten milliseconds while it sees to so many. */
+/** Keys that a member is offered, or asked for, in one step when there is no hurry. A process that has just started needs ten milliseconds for so many, and answers no get meanwhile. */
 export const FEW_KEYS = 64
-/** Keys in one offer, and bytes of it: a key is no longer than 64 KiB, and no more is added to one that has so much. */
+/** Most keys, and most bytes, that a member accepts in one offer. A single key has at most 64 KiB. */
 export const MAX_OFFER_KEYS = 256
 export const MAX_OFFER_MESSAGE_BYTES = 512 * 1024
 
@@ -270,5 +270,5 @@ export const SIDE_DOOR_GROUPS: readonly string[] = [RELAY_GROUP, TURNS_GROUP]
 
 /** How long a process waits for others that have left a mark in its folder: members that start together know each other by then. */
 export const FOLDER_PATIENCE = 5_000
-/** After so long nothing more is taken up from a folder, and what was there is deleted. Groups are there by then. */
+/** After this time a process restores no more values from its folder, and deletes the old files. The application has created its groups by then. */
 export const FOLDER_WINDOW = 60_000

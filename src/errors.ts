@@ -1,5 +1,5 @@
 // Every error of this library's own. Flat classes, told apart by `name`; the cause is kept and the data are fields.
-// Where libp2p has a fitting one it is used: InvalidParametersError, NotStartedError, TimeoutError, AbortError.
+// Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError, AbortError.
 
 import type { PeerId } from '@libp2p/interface'
 
@@ -15,10 +15,10 @@ function causeOf (init: { cause?: unknown }): ErrorOptions | undefined {
   return init.cause === undefined ? undefined : { cause: init.cause }
 }
 
-/** What a thrown value says, whatever it is: loaders may throw anything. */
+/** The message of a thrown value of any type: loaders may throw anything. */
 export function messageOf (thrown: unknown): string {
   try {
-    // an error's message may be anything, too, and reading it may throw; of another realm, or a mere object, it is no Error here
+    // `message` may be of any type, and reading it may throw. An error of another realm, or a plain object, fails `instanceof Error`
     return String(thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string' ? (thrown as Error).message : thrown)
   } catch {
     return 'something was thrown that has no text'
@@ -34,7 +34,7 @@ export function show (value: unknown): string {
   return typeof value === 'function' ? 'a function' : Object.prototype.toString.call(value)
 }
 
-/** `process.emitWarning`, or what takes its place. */
+/** `process.emitWarning`, or a replacement for it. */
 export type Emit = (message: string, options: { type: string, code: string }) => void
 
 /** How a warning of Node is labelled. Node prints `detail` below the message: the manual is in the package. */
@@ -42,19 +42,19 @@ export function warningOf (code: string): { type: string, code: string, detail: 
   return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
 }
 
-/** What web frameworks read of an error: how to answer the request that it ended. */
+/** Fields of an error from which web frameworks build the HTTP response. */
 export interface HttpFields {
   readonly status?: number
   readonly statusCode?: number
   /** Whether the client may see the message. */
   readonly expose?: boolean
   readonly headers?: object
-  /** Of errors of `@hapi/boom`, which hapi looks for. */
+  /** Marks errors of `@hapi/boom`; hapi looks for it. */
   readonly isBoom?: boolean
   readonly output?: object
 }
 
-/** These fields of a thrown value, also those that its class has, as of http-errors. One that has `status` or `statusCode` has both: some frameworks read the first one, and some the other. */
+/** Reads the HttpFields of a thrown value, inherited ones included (http-errors has those). Sets both `status` and `statusCode` if either is there: frameworks differ in which they read. */
 function httpFieldsOf (thrown: unknown): HttpFields {
   if (typeof thrown !== 'object' || thrown === null) return {}
   const fields: { -readonly [Name in keyof HttpFields]: HttpFields[Name] } = {}
@@ -72,8 +72,8 @@ function httpFieldsOf (thrown: unknown): HttpFields {
 }
 
 /**
- * The loader of a group threw, rejected, or took longer than `loadTimeout`; `cause` is what it threw. What frameworks read of that, they read of this: a
- * 404 of a loader is a 404, with its own message.
+ * The loader of a group threw, rejected, or took longer than `loadTimeout`; `cause` is what it threw. This error copies the HTTP fields of `cause`, so a
+ * 404 from a loader stays a 404, with its own message.
  */
 export class LoadError extends Error {
   override name = 'LoadError'
@@ -81,7 +81,7 @@ export class LoadError extends Error {
   readonly key: string
   /** The member it ran at; undefined = this one. */
   readonly peerId: PeerId | undefined
-  /** Why the members asked before this one gave no value, where there were any. */
+  /** Why the members that were asked earlier gave no value, if any were asked. */
   earlier: Error | undefined
   /** See {@link LoadCircleError}: it travels with the error. */
   readonly circle?: LoadCircleError['circle']
@@ -121,7 +121,7 @@ export class LoadCircleError extends Error {
   }
 }
 
-/** Whether a load failed because of a circle: loading elsewhere would go in the same one. */
+/** Whether a load failed because loaders wait for each other in a circle. A load elsewhere would run into the same circle. */
 export function isCircular (err: unknown): boolean {
   let cause = err
   for (let depth = 0; depth < MAX_CAUSES && typeof cause === 'object' && cause !== null; depth++) {
@@ -174,10 +174,10 @@ export function isLoadFailure (err: unknown): err is Error {
   return err instanceof LoadError || err instanceof CodecError || err instanceof ValueTooLargeError
 }
 
-/** Of the 4xx, those that say nothing of the key: the same question may be answered later, or elsewhere. */
+/** The 4xx codes that say nothing about the key: the same request may succeed later, or elsewhere. */
 const PASSING = [408, 425, 429]
 
-/** Whether a loader has thrown its source's answer, as a 404 is one: it would be the same elsewhere, and the source is well. */
+/** Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member would get the same answer. */
 export function isAnswer (err: unknown): boolean {
   return err instanceof LoadError && isClientError(err) && !PASSING.includes(err.statusCode as number)
 }
@@ -223,13 +223,13 @@ export class OwnerUnreachableError extends Error {
 }
 
 /**
- * A removal could not be completed: the members named may still answer with what was to be removed. It
- * is gone everywhere else. Remove again; `cause` is the failure of the first of them.
+ * A removal could not be completed: the members named may still answer with the removed values, which
+ * are gone everywhere else. Remove again; `cause` is the failure of the first of these members.
  */
 export class InvalidationIncompleteError extends Error {
   override name = 'InvalidationIncompleteError'
   readonly group: string
-  /** Those that were not reached. */
+  /** The members that were not reached. */
   readonly members: readonly PeerId[]
 
   constructor (init: { group: string, members: readonly PeerId[], cause?: unknown }) {
@@ -270,7 +270,7 @@ export class HandshakeRefusedError extends Error {
 /** This node cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not started. */
 export class ListenError extends Error {
   override name = 'ListenError'
-  /** Where it cannot, and why. */
+  /** The addresses that failed, each with its reason. */
   readonly reasons: ReadonlyArray<{ address: string, reason: string }>
 
   constructor (reasons: ReadonlyArray<{ address: string, reason: string }>, cause: Error) {
@@ -294,7 +294,7 @@ export class ConnectionLostError extends Error {
   override name = 'ConnectionLostError'
 }
 
-/** Another live process has this node's name, and has had it for longer: that one stays on the ring, this node is not on it. */
+/** An older live process has this node's name. That process stays on the ring, and this node is not on it. */
 export class NameTakenError extends Error {
   override name = 'NameTakenError'
   /** The name. */

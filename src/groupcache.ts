@@ -1,4 +1,4 @@
-// The service: its life, its groups, and the public face of the cluster.
+// The groupcache service: its start and stop, its groups, and the public API of the cluster.
 
 import { NotStartedError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
@@ -48,11 +48,11 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 /** Milliseconds. */
 const WARNED_EVERY = 60_000
 const DAY_TIMEOUT = 1_000
-/** Of the memory that the process may take, for the values of a store. */
+/** Share of the available memory that a store uses for values. */
 const STORE_SHARE = 1 / 2
-/** Milliseconds in which a member that only asks finds one that keeps values, as a rule. */
+/** Milliseconds within which a member of weight 0 usually finds a member that keeps values. */
 const KEEPERS_WITHIN = 1_500
-/** Milliseconds between two looks whether one is there. */
+/** Milliseconds between two checks for such a member. */
 const KEEPERS_LOOK = 2
 
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
@@ -68,24 +68,24 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #sources: Sources
   readonly #handOver: HandOverLimits
   readonly #hasSources: boolean
-  /** Values that outlive this process, where there is a folder for them. */
+  /** Values that outlive this process, if the option `folder` is set. */
   readonly #kept: KeptValues | undefined
   #stopBy = -Infinity
   readonly #memory: NodeMemory
   readonly #onlyAsks: boolean
   #keepersTimer: NodeJS.Timeout | undefined
-  /** Callers of {@link ready}. */
+  /** How many callers wait in {@link ready}. */
   #waiting = 0
   #isLeaving = false
   readonly #groups = new Groups<CacheGroup<unknown>>()
-  /** Groups that were asked for by their names alone, before anybody has said what they are. */
+  /** Groups that were created by name alone, and have not been given options yet. */
   readonly #onlyNamed = new Set<string>()
   readonly #metrics: NodeMetrics | undefined
   readonly #figures: NodeFigures
   readonly #operatorLog: OperatorLog
   readonly #terms = new TermsWatch({
     groups: this.#groups,
-    // a store has its groups as the others do
+    // a store copies the settings of its groups from the others, so there is nothing to compare
     others: () => this.#groups.isOfStore ? [] : this.members.filter(({ self }) => !self).map(({ peerId, name }) => ({ id: peerId.toString(), name })),
     termsOf: (member, group) => this.#cluster.view.terms(member, group),
     tagOf: makeTag
@@ -107,7 +107,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#handOver = settings.handOver
     this.#hasSources = settings.discovery.length > 0
     this.#onlyAsks = settings.weight === 0
-    // a store has no other work
+    // a store does nothing but keep values, so it gets a larger share
     this.#memory = new NodeMemory(settings.maxBytes ?? (settings.store ? Math.floor(availableMemory() * STORE_SHARE) : undefined), availableMemory())
     if (settings.store) this.#groups.makeOnDemand(name => { this.#beginTheirs(name) })
     const log = this.#operatorLog = new OperatorLog({ cluster: settings.cluster, log: settings.log, clock: systemClock })
@@ -155,7 +155,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#metrics?.event(kind)
         this.#kept?.onMember(member.peerId.toString(), kind)
         const before = this.#figures.events.note(kind, { ...member, id: member.peerId.toString() })
-        // one that stops itself sees others off that stop with it
+        // a member that is stopping does not log the others, which often stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()
@@ -205,7 +205,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   #keep (folder: string, application: string | undefined, keys: readonly FolderKey[], { warn }: OperatorLog): KeptValues {
-    // caches that keep apart in the network do so here
+    // caches that stay apart in the network get separate subfolders
     const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
     return valuesOfMember({
       self: this.peerId.toString(),
@@ -254,13 +254,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return group
   }
 
-  /** Of a store: a group that others have. */
+  /** In a store: creates a group that other members have. */
   #beginTheirs (name: string): void {
     this.#onlyNamed.add(name)
     this.#begin(name, storeSettings(this.#cluster.view.termsElsewhere(name)))
   }
 
-  /** Members tell of other groups. A store has them as those do. */
+  /** The groups that other members announce have changed. A store adopts their settings. */
   #followOthers (): void {
     this.#terms.look()
     if (!this.#groups.isOfStore) return
@@ -280,7 +280,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
     const load = options.load ?? options.loadMany
     const { format } = group
-    // whoever wants the group without a loader takes it away from nobody: what is not said stays
+    // options without a loader do not remove an existing loader, and settings that they omit stay
     const isWhole = load !== undefined || !group.terms.hasLoader
     if (isWhole || options.maxBytes !== undefined) this.#memory.reserve(name, options.maxBytes)
     group.reconfigure(isWhole ? settings : { ...group.settings, ...Object.fromEntries(Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)) })
@@ -289,7 +289,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#terms.look()
   }
 
-  /** Has an operator and the application know when a group lives on old values. A source that comes and goes is warned of once a minute. */
+  /** Makes the callback that tells the log and the application when a group answers with old values. A source that fails on and off causes one warning a minute. */
   #tellOf (group: string): (old: OldAnswers | undefined) => void {
     let now: OldAnswers | undefined
     let warnedAt = -Infinity
@@ -351,7 +351,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#waiting--
       }
     }
-    // a process that begins to work while it is still taking over its part keeps its callers waiting. It is ready all the same when its time is up
+    // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up, it counts as ready anyway
     await untilAborted(signal, Promise.all([this.#cluster.core.settled(), this.#kept?.restored(SETTLE_PATIENCE)])).catch(() => {})
   }
 
@@ -359,7 +359,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await this.#cluster.handOver(this.#handOver)
   }
 
-  /** Whether values that are another member's now are to be handed over to it, or just being. */
+  /** Whether a hand-over of values to their new owners is pending or under way. */
   get isHandingOver (): boolean {
     return this.#cluster.core.replicator.isPending
   }
@@ -369,17 +369,17 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return !this.#life.isStopped
   }
 
-  /** As `ready` asks for. @throws NameTakenError */
+  /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
   isReadyWith (members: number): boolean {
     return !this.#life.isStopped && this.#readiness.isReady(members)
   }
 
-  /** A caller waits for something. */
+  /** Whether a caller waits in `ready` or in a call of a group. */
   get isCalled (): boolean {
     return this.#waiting > 0 || [...this.#groups.values()].some(({ isCalled }) => isCalled)
   }
 
-  /** For tests: so much time has passed for the values and failures that are kept. */
+  /** For tests: makes the cached values and failures older by `ms`. */
   age (ms: number): void {
     for (const group of this.#groups.values()) group.age(ms)
   }
@@ -396,18 +396,18 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return { members: this.members.length, connections, groups }
   }
 
-  /** What a member tells of itself. Rejects with UnsupportedProtocolError where it is of protocol 1.0. */
+  /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member speaks protocol 1.0. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     return id === this.peerId.toString() ? this.#figures.tell(question) : this.#cluster.core.network.peer(id).call(FIGURES, question)
   }
 
-  /** Where this member's side door listens, for the pages of the others. */
+  /** Records where this member's side door listens, so that the pages of other members can show it. */
   openDoor (address: string): void {
     this.#figures.door = address
     this.#figures.events.count++
   }
 
-  /** Somebody says that a member which died is not expected back. This member tells all others, for each counts it in its metrics. */
+  /** Records that a dead member is not expected back, and tells all other members, because each counts it as missing in its metrics. */
   dismiss (member: { name: string, id: string }): void {
     this.#figures.events.note('dismiss', member)
     for (const { self, peerId } of this.members) {
@@ -420,12 +420,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#cluster.core.wideRemovals(most)
   }
 
-  /** Listeners run in nobody's context. */
+  /** Runs listeners outside of any caller's async context. */
   override dispatchEvent (event: Event): boolean {
     return outside(() => super.dispatchEvent(event))
   }
 
-  // ---- life: the node calls these, see Life below ----
+  // ---- life: the node calls these, see Lifecycle below ----
 
   beforeStart (): void {
     this.#life.beforeStart()
@@ -455,19 +455,19 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #join (): Promise<void> {
     this.#isLeaving = false
     this.#figures.start()
-    // 1. it waits until the node listens; 2. the node cannot, and is stopped; 3. nothing is to be looked for any more
+    // 1. join() waits until the node listens; 2. the node cannot listen, and is stopped; 3. discovery must not start any more
     if (!await this.#cluster.join()) return
     await this.#sources.start()
     this.#search.begin(this.#hasSources)
     this.#lookForKeepers()
   }
 
-  /** Of a member that only asks: resolves when it sees one that keeps values, or has looked for others in vain. A get before that would load what is there. */
+  /** In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get would load a value that the cluster already has. */
   async metKeepers (): Promise<void> {
     while (this.#onlyAsks && !this.#life.isStopped && !this.#search.isOver && !this.#cluster.view.hasKeepers) await pause(systemClock, KEEPERS_LOOK)
   }
 
-  /** Members that only ask share nothing where no other one is there. That may be so for a moment, at a start and at a deploy. */
+  /** Warns if all members have weight 0, because they share no values then. Waits first: that is normal for a moment at a start or a deploy. */
   #lookForKeepers (): void {
     clearTimeout(this.#keepersTimer)
     if (!this.#onlyAsks || this.#cluster.view.hasKeepers || this.#isLeaving) return
@@ -479,7 +479,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   async #leave (): Promise<void> {
     this.#stopBy = systemClock.now() + this.#handOver.timeout
-    // what a process has not taken up from its folder is lost, and under `node --watch` one may live for a moment only. A node that could not listen takes nothing up
+    // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment only. A node that could not listen restores nothing
     if (this.#kept !== undefined && this.#cluster.peers.isOpen) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
     this.#search.stop()
     this.#isLeaving = true
@@ -488,7 +488,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await Promise.all([this.#giveDay(), this.#cluster.leave(this.#kept === undefined ? this.#handOver : { ...this.#handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) })])
   }
 
-  /** Another member tells from now on what this one did in the last day: after a deploy no other is left that was there. */
+  /** Passes this member's figures of the last day to another member: otherwise a deploy, which replaces all members, would lose them. */
   async #giveDay (): Promise<void> {
     const { bytes } = this.#figures.day
     const others = this.members.filter(({ self, weight, state }) => !self && weight > 0 && state === 'alive').map(({ peerId }) => this.#cluster.core.network.peer(peerId.toString()))
@@ -501,7 +501,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#readiness.fail(new NotStartedError('the node was stopped'))
     this.#figures.stop()
     const { core: { coherence }, view } = this.#cluster
-    // whoever was frozen does not know what it missed
+    // a process that was frozen may have missed removals, so it must not write its values to the folder
     const isKept = this.#isLeaving && systemClock.now() < coherence.standing.until
     const others = view.others()
     await this.#cluster.stop()
@@ -524,7 +524,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return `Groupcache { cluster: ${show(this.cluster)}, name: ${show(this.name)}, members: ${this.members.length}, groups: ${[...this.#groups.keys()].map(show).join(', ')} }`
   }
 
-  /** What a log has of it. */
+  /** How a JSON logger shows it. */
   toJSON (): object {
     return { cluster: this.cluster, name: this.name, members: this.members.length, groups: [...this.#groups.keys()] }
   }
@@ -557,12 +557,12 @@ export interface LifeInit {
   end: () => Promise<void>
 }
 
-/** The life of a service: its node starts and stops it, and so may the application, at any time and as often as it likes. */
+/** Orders the starts and stops of a service: its node calls them, and so may the application, at any time and repeatedly. */
 export class Lifecycle {
   readonly #init: LifeInit
   #isNodeStarting = false
   #phase: 'stopped' | 'listening' | 'joined' | 'leaving' = 'stopped'
-  /** Each step that is under way, or was last: a second call waits for it. */
+  /** The current or latest run of each step: a second call waits for it. */
   #starting: Promise<void> | undefined
   #listening: Promise<void> | undefined
   #leaving: Promise<void> | undefined
@@ -634,7 +634,7 @@ export class Lifecycle {
     await this.#ending
   }
 
-  /** Waits until earlier steps have ended, because they would leave something behind. */
+  /** Waits for earlier steps first: one that finished after the end would leave something behind. */
   async #end (listening = Promise.resolve(), ending = Promise.resolve()): Promise<void> {
     await Promise.allSettled([listening, ending])
     await this.#init.end()

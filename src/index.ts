@@ -45,7 +45,7 @@ export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, Gr
 export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './interface/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
-// Most of what there is to read is libp2p. A process that imports this package and starts no node does without it.
+// libp2p is most of the code to load. These functions import it lazily, so a process that starts no node does not load it.
 
 /**
  * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub.
@@ -59,8 +59,8 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
 }
 
 /**
- * What `secret` and `allow` are to `createGroupcache`, for a libp2p node of the application's own. Then
- * only members can connect to that node, whatever else it speaks: any other encrypter beside these lets
+ * Gives an application's own libp2p node the options `secret` and `allow` of `createGroupcache`. Only members
+ * can then connect to that node, for any of its protocols. Adding another encrypter beside these lets
  * everybody in again.
  *
  * ```ts

@@ -1,25 +1,25 @@
-// Limits for what comes from outside: so much in a while, so many at a time, so many remembered. And what limits the process itself.
+// Helpers that limit rates, concurrency and the size of maps, and one that finds the memory limit of the process.
 
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 
-/** A count that leaks: what was added runs off with time, at a constant rate. So it limits a burst, and what follows in each second. */
+/** A leaky bucket: the count drains at a constant rate. It limits both a burst and the rate per second after it. */
 export class LeakyCount {
   readonly #perSecond: number
   #amount = 0
   #at = 0
 
-  /** @param perSecond - how much runs off in a second */
+  /** @param perSecond - how much drains in a second */
   constructor (perSecond: number) {
     this.#perSecond = perSecond
   }
 
-  /** What has not run off yet. @param now - {@link Clock.now} */
+  /** The amount that has not drained yet. @param now - {@link Clock.now} */
   left (now: number): number {
     return Math.max(0, this.#amount - (now - this.#at) * this.#perSecond / 1_000)
   }
 
-  /** @param most - the count gets no higher: what is beyond is not added @returns whether all of `amount` was added */
+  /** @param most - cap of the count; the excess is not added @returns whether all of `amount` was added */
   add (amount: number, now: number, most = Infinity): boolean {
     const sum = this.left(now) + amount
     this.#amount = Math.min(most, sum)
@@ -28,7 +28,7 @@ export class LeakyCount {
   }
 }
 
-/** Runs few pieces of work at a time, of a long list of peers to dial, or of names to look up: libp2p refuses what its queue cannot take. */
+/** Limits how many tasks run at a time, such as dials or DNS look-ups for a long list: libp2p refuses dials that its queue cannot take. */
 export class Concurrency {
   readonly #limit: number
   #running = 0
@@ -66,11 +66,11 @@ export function putLast<K, V> (map: Map<K, V>, key: K, value: V, max: number): v
   if (map.size > max) map.delete(map.keys().next().value as K)
 }
 
-/** Of what a cache holds, the part that is on V8's heap when all of its values are in use: the rest is encoded, and lies outside. */
+/** Share of a cache's bytes that is on V8's heap when all of its values are in use. The rest is encoded, and lies outside the heap. */
 const ON_HEAP = 1 / 2
 
 /**
- * Bytes that a cache may reckon with, by whichever limit is the smallest: the container's, the machine's, or that of V8's heap, which
+ * Bytes of memory available to this process, by the smallest of three limits: the container's, the machine's, or that of V8's heap, which
  * `--max-old-space-size` and the limits of a worker thread set.
  *
  * @param container - 0 = there is none

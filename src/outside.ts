@@ -1,12 +1,12 @@
-// Runs the application's code outside of any caller's async context. A value is for all members, so what one caller keeps in an AsyncLocalStorage, an
-// open transaction say, must not decide what is loaded. And what a node begins, in whichever request, must not run in that request for ever.
+// Runs the application's code outside of any caller's async context. A loaded value is shared by all members, so one caller's AsyncLocalStorage (an
+// open transaction, say) must not decide what is loaded. And a node that was started during a request must not keep that request's context for ever.
 
 import { AsyncResource } from 'node:async_hooks'
 
 /** A context without any store. */
 const nowhere = new AsyncResource('groupcache') as unknown as Record<symbol, unknown> & AsyncResource
-// This module may be loaded in the course of a request, whose stores the resource has then: Node keeps them under symbols of its own, by one of two
-// names. Where there are none, the context is the one in which this module was loaded.
+// If this module is loaded during a request, the resource inherits that request's stores. Node keeps them under a symbol with one of two
+// names, which this loop clears. In a runtime without these symbols, the context stays the one in which this module was loaded.
 for (const symbol of Object.getOwnPropertySymbols(nowhere)) {
   if (symbol.description === 'kResourceStore' || symbol.description === 'context_frame') nowhere[symbol] = undefined
 }
@@ -15,13 +15,13 @@ export function outside<R> (work: () => R): R {
   return nowhere.runInAsyncScope(work)
 }
 
-/** What OpenTelemetry's API keeps for all of its copies in a process. */
+/** The global state that all copies of OpenTelemetry's API in a process share. */
 interface Telemetry {
   context?: { active: () => unknown, with: <R>(context: unknown, work: () => R) => R }
 }
 const TELEMETRY = Symbol.for('opentelemetry.js.api.1')
 
-/** The same for work that is done later, but for the trace: what is traced in it belongs to whoever calls this. */
+/** Wraps `work` so that it later runs as in {@link outside}, but keeps the current trace context: its spans belong to the caller of this function. */
 export function outsideButTraced<A, R> (work: (arg: A) => R): (arg: A) => R {
   const contexts = (globalThis as { [TELEMETRY]?: Telemetry })[TELEMETRY]?.context
   if (contexts === undefined) return arg => outside(() => work(arg))

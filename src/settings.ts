@@ -16,7 +16,7 @@ import type { Decided } from './validation.js'
 
 export interface Settings {
   cluster: string
-  /** Whether the user named it. */
+  /** Whether the user named the cluster. */
   isNamed: boolean
   /** undefined = the peer id */
   name: string | undefined
@@ -28,7 +28,7 @@ export interface Settings {
   membership: 'manual' | Timing
   rpcTimeout: number
   handOver: Decided<HandOverInit>
-  /** undefined = by what the process may take */
+  /** undefined = derived from the memory available to the process */
   maxBytes: number | undefined
   /** Where values outlive their process; undefined = nowhere. */
   folder: string | undefined
@@ -40,9 +40,9 @@ export const INIT_OPTIONS = ['cluster', 'name', 'weight', 'zone', 'store', 'disc
 
 const PRESETS = Object.keys(TIMINGS) as TimingPreset[]
 const TIMING_OPTIONS = Object.keys(TIMINGS.lan) as Array<keyof Timing>
-/** Milliseconds; of each time that the membership has. */
+/** Milliseconds: the minimum of each duration in the option `membership`. */
 const MIN_DURATION = 20
-/** A member is not to be dead sooner: one that was frozen for MAX_STANDSTILL asks what it missed, and needs a moment to know that it was. */
+/** Shortest time until a silent member is declared dead: a member frozen for MAX_STANDSTILL asks what it missed, and needs a moment to notice that it was frozen. */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
 function zoneOf (zone: unknown): string | undefined {
@@ -78,7 +78,7 @@ function folderOption (folder: unknown): string | undefined {
   if (folder !== undefined && (typeof folder !== 'string' || folder === '' || folder.includes('\0'))) {
     throw new InvalidParametersError(`folder: expected the path of a folder, such as /var/cache/shop, got ${show(folder)}`)
   }
-  // no shell has seen a path that comes from code or from a file of settings
+  // expands `~`, because no shell does that for a path from code or from a settings file
   return folder?.replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
@@ -102,7 +102,7 @@ function handOverOf (handOver: HandOverInit | undefined): Settings['handOver'] {
   }
 }
 
-/** They are functions as well as what they return. */
+/** The factories of discovery sources. They and their results are both functions, so a forgotten call needs a check of its own. */
 const MAKERS: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 
 function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] {

@@ -34,7 +34,7 @@ import type { IdentifyComponents } from '@libp2p/identify'
 import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
-/** Workers of node:cluster, and so of PM2, would share one port, and be taken for each other. The type of the option lacks it; it is passed on. */
+/** Without this, workers of node:cluster (and so of PM2) would share one port and be mistaken for each other. libp2p's type lacks the option, but libp2p passes it on. */
 const OWN_PORT = { exclusive: true } as object
 
 /** See index.ts. */
@@ -65,7 +65,7 @@ function addressesOption (what: string, value: unknown): string[] | undefined {
   return value
 }
 
-/** Everybody is connected to everybody, twice where both have dialled; from libp2p's own 300 on it refuses all others. */
+/** Every member connects to every other, twice if both dial. libp2p's default refuses connections from 300 on. */
 const MAX_CONNECTIONS = 2 * MAX_MEMBERS
 /** Cluster members come from one or few hosts, all at once after a deploy; libp2p's own limit is 5 a second. */
 const INBOUND_CONNECTIONS_PER_SECOND = 1_000
@@ -73,27 +73,27 @@ const INBOUND_CONNECTIONS_PER_SECOND = 1_000
 const MAX_EARLY_STREAMS = 100
 
 /**
- * What one message of gossipsub's may hold; one that holds more is not looked at. It has the news of one member, but for an answer to who asks for what it
- * missed of the last three seconds: of 32 members that started at once that were 52 pieces of 420 bytes. These are for more than a thousand.
- * Of GRAFT, PRUNE and IHAVE there is one for each topic that both ends have. A node of an application's own may tell of as many as gossipsub takes note of.
+ * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the news of one member. The exception is the answer to a peer that asks what it
+ * missed in the last three seconds: with 32 members that started at once, that was 52 pieces of 420 bytes. These limits suffice for more than a thousand members.
+ * A message has one GRAFT, PRUNE and IHAVE for each topic that both ends share. An application's own node may announce as many topics as gossipsub records.
  */
 const GOSSIP_LIMITS = {
   maxMessages: 2_000,
   maxSubscriptions: 1_000,
   maxControlMessages: 16,
-  // gossipsub's own: it asks for no more, and offers no more
+  // gossipsub's own limits: it never asks for or offers more
   maxIhaveMessageIDs: 5_000,
   maxIwantMessageIDs: 5_000,
   maxIdontwantMessageIDs: 512,
   maxPeerInfos: 16
 }
-/** That many pieces of news, of a kilobyte each. A longer message ends its stream. */
+/** Room for `maxMessages` pieces of news of a kilobyte each. A longer message ends its stream. */
 const MAX_GOSSIP_BYTES = 2 * 1024 * 1024
 
-/** The locks of libp2p's peer store open by timers of a millisecond, two in a row for a read. A node that stops waits for so many in a row: on a busy machine, one longer timer would overtake them. */
+/** libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
 const LOCK_TIMERS = 4
 
-/** What of the options is the node's own affair. */
+/** The options that configure the libp2p node, and not the service. */
 type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: GroupcacheOptions[Name] | undefined }
 
 export interface StandaloneInit extends NodeOptions {
@@ -102,7 +102,7 @@ export interface StandaloneInit extends NodeOptions {
   transport: NonNullable<Libp2pOptions['transports']>[number]
 }
 
-/** The member, whose node is not started yet. @throws InvalidParametersError when an option is wrong */
+/** Builds a member without starting its node. @throws InvalidParametersError when an option is wrong */
 export async function buildStandalone ({ init, addresses, transport, privateKey, metrics, secret, allow }: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
   const introductions = new Introductions()
@@ -119,13 +119,13 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
     connectionGater,
     streamMuxers: [yamux({ maxEarlyStreams: MAX_EARLY_STREAMS, streamOptions: { maxStreamWindowSize: STREAM_BYTES, maxReadBufferLength: STREAM_BYTES } })],
     connectionManager: {
-      // as the dialler has them
+      // keeps the order in which our dialler has sorted the addresses
       addressSorter: () => 0,
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: INBOUND_CONNECTIONS_PER_SECOND,
       maxIncomingPendingConnections: MAX_PENDING_CONNECTIONS
     },
-    // liveness is the membership's affair; the monitor would open a stream a second on an idle node of ten
+    // the membership checks liveness; libp2p's monitor would open a stream a second on an idle node in a cluster of ten
     connectionMonitor: { enabled: false },
     services: {
       identify: (components: GroupcacheComponents & IdentifyComponents) => introductions.serve(components, identify({ runOnConnectionOpen: false })(components)),
@@ -137,42 +137,42 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
       }
     }
   })
-  // libp2p makes each of its services as it is made itself
+  // createLibp2p() has called each service factory, so `cache` is set
   const made = cache as unknown as StandaloneService
   made.libp2p = node
   return made
 }
 
-/** libp2p would fail with a TypeError at raw bytes. */
+/** Checks the key here, because libp2p would fail with a TypeError if given raw bytes. */
 function privateKeyOption (value: PrivateKey): PrivateKey {
-  // what came is not shown: it is meant to be secret
+  // the message does not show the value, which is meant to be secret
   const { type, raw, publicKey, sign }: Partial<PrivateKey> = Object(value) as Partial<PrivateKey>
   const isKey = typeof type === 'string' && raw instanceof Uint8Array && typeof sign === 'function' && typeof publicKey === 'object' && publicKey !== null
   if (!isKey) throw new InvalidParametersError('privateKey: expected a private key of libp2p\'s, such as generateKeyPair(\'Ed25519\') of @libp2p/crypto/keys makes')
   return value
 }
 
-/** Of a node that has no other use for it: there is one topic, and so it is known what honest peers say. */
+/** Gossipsub settings for a node that uses it only for membership. It has one topic, so the limits can be tight around what honest peers send. */
 function gossipsubSettingsOf ({ cluster, membership }: Pick<Settings, 'cluster' | 'membership'>): Partial<GossipsubOpts> {
   return {
     ...gossipsubSettings,
     // members send their news to all; gossipsub would also tell a quarter of them each second which news it has
     gossipFactor: 0,
     Dlazy: 3,
-    // encodes what it says once for all
+    // encodes a published message once for all peers
     batchPublish: true,
-    // of a message on any other one the signature would be verified as well
+    // otherwise gossipsub would also verify the signatures of messages on other topics
     allowedTopics: membership === 'manual' ? [] : [newsTopicOf(cluster)],
     maxInboundDataLength: MAX_GOSSIP_BYTES,
     decodeRpcLimits: GOSSIP_LIMITS
   }
 }
 
-/** The service of a node that exists for it alone: starting and stopping it starts and stops the node, which starts and stops its {@link service}. */
+/** A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops {@link service}. */
 export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
   // set right after the node was made; a node needs its services first
   libp2p!: Libp2p
-  /** The service as its node has it: whoever else calls `start` and `stop` wants the whole node to. */
+  /** The object that libp2p starts and stops. It is separate because this class's own `start` and `stop` act on the whole node. */
   readonly service: Startable
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
@@ -219,7 +219,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   /** Starts and stops take effect in the order of their calls, whether or not anybody waits for them. */
   #inTurn (step: () => Promise<void>): Promise<void> {
     const turn = this.#lastTurn.then(step)
-    // a step that fails tells whoever called it
+    // the caller gets the failure through `turn`; later steps still run
     this.#lastTurn = turn.catch(() => {})
     return turn
   }
@@ -245,12 +245,12 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   async #stopNode (): Promise<void> {
     if (this.libp2p.status !== 'started') return
-    // until it has said goodbye
+    // keeps the process running until the node has said goodbye
     this.#hold.ref()
     const clearTimers = leftoverTimers(this.#parts)
     await this.libp2p.stop()
     clearTimers()
-    // what was closed has gone when the event loop has come round; the setImmediate of node:timers/promises calls itself for ever in Next.js 16.1
+    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of node:timers/promises recurses for ever in Next.js 16.1
     for (let i = 0; i < LOCK_TIMERS; i++) {
       await new Promise<void>(nextRound)
       await delay(1)

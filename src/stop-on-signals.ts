@@ -1,4 +1,4 @@
-// An application may have its node stop when the process is told to end; it is not forced to.
+// An optional helper that stops a node when the process gets a termination signal.
 
 import { constants } from 'node:os'
 import { warningOf } from './errors.js'
@@ -11,12 +11,12 @@ const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 /** Milliseconds. */
 const SAME_SIGNAL = 1_000
 const IGNORED_AFTER = 100
-/** All listeners of this function, in order to tell them from those of others, and how many nodes of this process are being stopped. */
+/** Process-wide state: the listeners that stopOnSignals added, to tell them from other listeners, and how many nodes are stopping. */
 const all = ofProcess('signals', () => ({ listeners: new WeakSet<object>(), stopping: 0 }))
 
 export interface Stoppable {
   stop (): Promise<void>
-  /** What can be done while requests are still answered. */
+  /** The part of stopping that can run while the web server still answers requests. */
   handOver? (): Promise<void>
 }
 
@@ -31,9 +31,9 @@ export interface Stoppable {
  *
  * Give the process as long as `handOver.timeout` and a little more: Kubernetes waits for 30 s, PM2 for 1.6 s (`kill_timeout`).
  *
- * @param options - or the signals alone
+ * @param options - the options, or just the list of signals
  * @throws InvalidParametersError for a wrong option
- * @returns stops listening
+ * @returns a function that removes the signal listeners
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   const { signals = SIGNALS, ...ending } = stopOptions(options)
@@ -47,7 +47,7 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
       return
     }
     toldAt = performance.now()
-    // looked at now, because listeners of others may listen only once
+    // counted now, because other listeners may have been added with `once`
     const hasOthers = listenersOfOthers(signal) > 0
     all.stopping++
     const stopping = ending.server === undefined ? node.stop() : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
@@ -61,13 +61,13 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
     })
   }
   all.listeners.add(onSignal)
-  // before the listeners of others, so that the signal finds them all in onSignal
+  // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
   return listenNoMore
 }
 
 /**
- * Whether a signal that comes again is to end the process at once, or is the same one: a terminal sends it to all of its programs, npm passes it on, and nodemon
+ * Whether a repeated signal should end the process at once. It may just be a duplicate: a terminal signals all of its programs, npm passes the signal on, and nodemon
  * sends it twice. Supervisors that do not want to wait send SIGKILL.
  */
 export function insists (signal: NodeJS.Signals, toldAt: number): boolean {

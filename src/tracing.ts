@@ -1,14 +1,14 @@
-// What a node tells of its work. Tracers and debuggers listen to channels of node:diagnostics_channel, by name: without a subscriber to `start` nothing is
-// traced, and nothing more is done than looking whether there is a subscriber. Metrics hand in an observer: without it nothing is timed.
+// Hooks for tracing and metrics. Tracers and debuggers subscribe to channels of node:diagnostics_channel by name. Without a subscriber to `start` nothing is
+// traced, and the only cost is the check for one. Metrics pass in an Observer; without one nothing is timed.
 
 import { AsyncResource } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 
-/** A get of this process's callers. */
+/** A get by a caller in this process. */
 export interface GetTrace {
   readonly group: string
   readonly key: string
-  /** Where it was found: in this process's memory, its own or a copy; or what was under way, or begun, to get it. Set before it ends. */
+  /** Source of the value: this process's main or hot cache, or a flight that the get joined or began. Set before the get ends. */
   from?: 'main' | 'hot' | 'joined' | 'begun'
 }
 
@@ -18,7 +18,7 @@ export interface GetManyTrace { readonly group: string, readonly keys: readonly 
 /** A run of the loader. */
 export interface LoadTrace { readonly group: string, readonly key: string, readonly isOwner: boolean, readonly keys?: readonly string[] }
 
-/** What travels with a request: a W3C trace context. One of more than 1,024 bytes is not sent. */
+/** The W3C trace context that travels with a request. A context of more than 1,024 bytes is not sent. */
 export interface Carrier { traceparent?: string, tracestate?: string }
 
 /** A request for a value, at the member that asks. */
@@ -28,14 +28,14 @@ export interface RpcTrace {
   readonly group: string
   readonly key: string
   readonly ask: string
-  /** For subscribers to `start` to fill. */
+  /** Subscribers to `start` fill this in. */
   readonly carrier: Carrier
 }
 
-/** The same, at the member that is asked; the carrier is what came. */
+/** A request for a value, at the member that is asked. `carrier` holds the context that came with it. */
 export type ServeTrace = RpcTrace
 
-/** Something is removed, or set, for all members. */
+/** A removal or a `set`, which applies to all members. */
 export interface RemoveTrace { readonly group: string, readonly kind: 'keys' | 'tag' | 'all' | 'set', readonly keys?: readonly string[], readonly tag?: string }
 
 interface TraceChannel<T> {
@@ -45,7 +45,7 @@ interface TraceChannel<T> {
   unsubscribe (listener: (trace: unknown) => void): void
 }
 
-/** As Node makes them. Its own type has its parameters in another order from one version of `@types/node` to the next. */
+/** Node's TracingChannel. Declared here because versions of `@types/node` differ in the order of its type parameters. */
 export interface TraceChannels<T extends object> extends Readonly<Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', TraceChannel<T>>> {
   tracePromise<R>(work: () => Promise<R>, trace: T): Promise<R>
 }
@@ -61,28 +61,28 @@ export const RPC = channelOf<RpcTrace>('groupcache:rpc')
 export const SERVE = channelOf<ServeTrace>('groupcache:serve')
 export const REMOVE = channelOf<RemoveTrace>('groupcache:remove')
 
-/** What a subscriber to `start` puts on a trace to have its work run within something. (A store that is bound to the channel is entered in another way by each version of Node.) */
+/** A subscriber to `start` may put a wrapper on a trace under this key; the work then runs inside the wrapper. (Versions of Node differ in how they enter a store that is bound to the channel.) */
 export const WITHIN = Symbol.for('groupcache: within')
 
 export interface Within { [WITHIN]?: <R>(work: () => R) => R }
 
-/** Does some work, and tells a channel of it. */
+/** Runs `work`, and publishes its start and end on a channel. */
 export function traced<T extends object, R> (channel: TraceChannels<T>, work: () => Promise<R>, trace: T & Within): Promise<R> {
   return channel.tracePromise(() => trace[WITHIN]?.(work) ?? work(), trace)
 }
 
-/** Work that another one's end will start goes on in the context that it was asked for in. Costs nothing where loads are not traced. */
+/** Binds a callback to the current async context, because the end of other work will call it. Costs nothing if loads are not traced. */
 export function inThisContext<A extends unknown[], R> (work: (...args: A) => R): (...args: A) => R {
   return LOAD.start.hasSubscribers ? AsyncResource.bind(work) : work
 }
 
-/** For what ends with a call, and not with a promise: tells of its beginning. */
+/** Publishes the start of work that ends with a callback, not with a promise. */
 export function begin<T extends object> (channel: TraceChannels<T>, trace: T): void {
   channel.start.publish(trace)
   channel.end.publish(trace)
 }
 
-/** And of its end. @param error - why there is no result */
+/** Publishes the end of work that {@link begin} announced. @param error - why there is no result */
 export function finish<T extends object> (channel: TraceChannels<T>, trace: T, error?: unknown): void {
   if (error !== undefined) {
     Object.assign(trace, { error })
@@ -98,11 +98,11 @@ export type LoadOutcome = 'ok' | 'error' | 'timeout' | 'left'
 /** What members ask each other for: 'get', 'moved' = a value of a former owner, 'look', or the name of a kind in wire/messages.ts. */
 export type RequestKind = string
 
-/** None of these may throw. Times are milliseconds. */
+/** No method may throw. Times are milliseconds. */
 export interface Observer {
-  /** @param isOwner - it ran at the owner of its key, and not in its place */
+  /** @param isOwner - the load ran at the owner of its key, not at a member that stood in */
   loadEnded (isOwner: boolean, outcome: LoadOutcome, ms: number): void
-  /** A request of this node was answered. @param isFailure - with a failure */
+  /** A request of this node was answered. @param isFailure - the answer was an error */
   answered (request: RequestKind, isFailure: boolean, ms: number): void
   /** A request of this node will not be answered: its stream has ended, or there was no room for it. */
   unanswered (request: RequestKind): void

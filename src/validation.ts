@@ -25,7 +25,7 @@ export function objectOption (what: string, value: unknown): object {
   return value
 }
 
-/** A signal, whoever made it: there are other implementations than Node's. */
+/** Accepts any AbortSignal: there are other implementations than Node's. */
 export function signalOption (what: string, value: unknown): AbortSignal | undefined {
   if (value === undefined) return undefined
   if (!isSignal(value)) refuse(what, 'an AbortSignal', value)
@@ -77,11 +77,11 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
   return value === undefined ? fallback : lifetime(what, value)
 }
 
-/** Tags as they travel: well-formed, not empty, of limited length and number. Each once. */
+/** Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates. */
 export function tagsOption (what: string, value: unknown): string[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
-  // not map(), which passes over what is missing in an array
+  // not map(), which skips the holes of a sparse array
   const tags = [...new Set(Array.from(value, tag => tagOption(`a tag in ${what}`, tag)))]
   if (tags.length > MAX_TAGS) refuse(what, `at most ${MAX_TAGS} tags`, value)
   return tags
@@ -100,10 +100,10 @@ export function booleanOption (what: string, value: unknown, fallback: boolean, 
   return value
 }
 
-/** Options with a value for each. */
+/** Options with every default filled in. */
 export type Decided<T> = { [K in keyof T]-?: Exclude<T[K], undefined> }
 
-/** Options without those that are undefined: only what is said is put in the place of what others say. */
+/** Drops the options that are undefined, so that they override nothing when the object is spread over other options. */
 export function defined<T extends object> (options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as { [K in keyof T]: Exclude<T[K], undefined> }
 }
@@ -125,7 +125,7 @@ export function oneOf<T extends string> (what: string, value: unknown, choices: 
   return value as T
 }
 
-/** A name that travels: not empty, well-formed, at most 255 bytes of UTF-8. */
+/** A name that is sent to other members: not empty, well-formed, at most 255 bytes of UTF-8. */
 export function nameOption (what: string, value: unknown): string {
   if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > MAX_NAME_BYTES) {
     refuse(what, `a well-formed string of 1 to ${MAX_NAME_BYTES} bytes`, value)

@@ -1,4 +1,4 @@
-// What an operator has to see without a log: warnings of Node, each once per process. `node --disable-warning=<code>` silences a warning.
+// Problems that an operator must see even without a log. Each is a Node warning, emitted once per process. `node --disable-warning=<code>` silences a warning.
 
 import { isLoopback } from './libp2p/ip-ranges.js'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -13,7 +13,7 @@ export class Warnings {
     this.#emit = emit
   }
 
-  /** Whoever can reach this node can join. Not said where only this machine can. */
+  /** Warns that anybody who can reach this node can join. Silent if the node listens on loopback only. */
   openDoor (listen: readonly string[]): void {
     const open = listen.filter(isOpen)
     if (open.length > 0) this.#once('GROUPCACHE_NO_SECRET', `anybody who can reach ${open.join(', ')} can join this cache, read it and change it: give all nodes the same \`secret\``)
@@ -35,12 +35,12 @@ export class Warnings {
     this.#once('GROUPCACHE_OTHER_APPLICATION', `a cache of another application, ${show(other)}, is in reach of this one, ${show(own)}, and they keep apart: give each application's caches a \`cluster\` name of its own, or both the same one if they are to share their values`)
   }
 
-  /** The same, with both applications in this process. */
+  /** Two caches without a cluster name in this process have different loaders for one group. */
   otherLoader (group: string): void {
     this.#once('GROUPCACHE_OTHER_LOADER', `two caches of this process have different loaders for their group ${show(group)}, and keep its values apart: give each cache a \`cluster\` name of its own, or both the same one if they are to share their values`)
   }
 
-  /** All members only ask. */
+  /** All members have weight 0, so none keeps values. */
   nobodyKeeps (cluster: string): void {
     this.#once('GROUPCACHE_NOBODY_KEEPS', `no member of cluster ${show(cluster)} keeps values, since all in reach have \`weight: 0\`, so each process loads and keeps its own, and removals reach no process that has no open port: start one with another \`weight\`, or a store, by \`groupcache store\` or \`createGroupcache({ store: true })\``)
   }
@@ -74,7 +74,7 @@ export function warnOfNobodyKeeping (cluster: string): void {
   warnings.nobodyKeeps(cluster)
 }
 
-/** Passes on how a discovery's attempt to join went, and warns when it was refused. */
+/** Settles as a discovery source's attempt to connect does, and warns if the handshake was refused. */
 export async function warnOfRefusal<T> (attempt: Promise<T>): Promise<T> {
   try {
     return await attempt

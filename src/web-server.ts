@@ -1,4 +1,4 @@
-// The web server of an application, which has to end before the cache that its requests need.
+// Shuts down an application's web server. It has to end before the cache, which its requests need.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { nextRound } from './clock.js'
@@ -6,11 +6,11 @@ import { show } from './errors.js'
 import { durationOption, optionsObject } from './validation.js'
 import type { Server } from 'node:http'
 
-/** Milliseconds in which clients use their connections once more, and are told that these end. What a client has just sent on one that is closed is lost. */
+/** Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a request that a client has just sent. */
 const LAST_USE = 300
-/** Milliseconds between two looks for connections whose requests were answered. */
+/** Milliseconds between two sweeps that close idle connections. */
 const SWEEP = 200
-/** Milliseconds. After a round of the event loop that is this short, next to nothing is unread. */
+/** Milliseconds. A round of the event loop this short means that almost no input is left unread. */
 const SHORT_ROUND = 2
 /** Milliseconds. */
 const DEFAULT_TIMEOUT = 5_000
@@ -19,7 +19,7 @@ export interface StopOptions {
   /** @default ['SIGTERM', 'SIGINT'] */
   signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * The web server of this process, of `node:http` or what Express (`app.listen()`), Fastify (`app.server`) and Hono (`serve()`) have. It ends before the cache does: it takes no
+   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`) or Hono (`serve()`). It ends before the cache does: it takes no
    * more connections, and answers the requests that it has, which may still need the cache.
    */
   server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>> | undefined
@@ -27,7 +27,7 @@ export interface StopOptions {
   timeout?: number | undefined
 }
 
-/** @param options - or the signals alone @throws InvalidParametersError for a wrong option */
+/** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
   const known = optionsObject<StopOptions>('options', isList(options) ? { signals: options } : options, ['signals', 'server', 'timeout'])
   const isServer = known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
@@ -58,7 +58,7 @@ export async function endServer ({ server, timeout }: StopOptions & { timeout: n
 }
 
 /**
- * Resolves when the process has read what has come, or stays too busy for that. Node takes a connection for idle until it has read the request: 1. the process is busy with a hand-over;
+ * Resolves when the process has read its pending input, or has stayed too busy for that. Node counts a connection as idle until it has read the request: 1. the process is busy with a hand-over;
  * 2. a request comes; 3. idle connections are closed, and the request fails.
  */
 async function caughtUp (): Promise<void> {

@@ -1,4 +1,4 @@
-// The one way by which discovery dials: a list of addresses, each of which is dialled until it answers, and again when its peer is lost.
+// Dials a list of addresses for discovery: each address until it answers, and again when its peer is lost.
 
 import { isName } from '../peer/addresses.js'
 import { Complaint, backoff } from './pull.js'
@@ -10,11 +10,11 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 /** Why an address need not be dialled: it is this node's own, or that of a peer that is a member or was removed. */
 export type Whose = 'own' | 'known'
 
-/** Milliseconds until an address is tried again that did not answer: each time for twice as long, up to `max`. */
+/** Milliseconds before an address that did not answer is tried again. The pause doubles each time, up to `max`. */
 export interface RetryPauses {
   readonly first: number
   readonly max: number
-  /** Milliseconds until it is looked again after a peer that answered. Absent = whoever lists the addresses lists them again: they are looked after then alone. */
+  /** Milliseconds between two checks that a peer that answered is still there. Absent = no timers: addresses are checked only when `set` lists them again. */
   readonly every?: number
 }
 
@@ -66,7 +66,7 @@ export class AddressList {
     for (const entry of this.#due()) void this.#dial(entry)
   }
 
-  /** For good. */
+  /** Stops for good: the list cannot be restarted. */
   stop (): void {
     this.#stopping.abort()
     for (const text of this.#entries.keys()) this.#forget(text)

@@ -26,7 +26,7 @@ export interface BootstrapInit {
 /** The name at the beginning of a multiaddr. An address with a peer id is not looked up, because it leads to that peer alone. */
 const NAME = /^\/(dns[46]?)\/([^/]+)(?!.*\/p2p\/)/
 const FAMILIES: Record<string, 4 | 6> = { dns4: 4, dns6: 6 }
-/** Milliseconds: a seed that is away is dialled for ever, and one that is connected is looked after. */
+/** Milliseconds. A seed that is away is redialled for ever; a connected seed is checked at the interval `every`. */
 const PATIENCE = { first: 250, max: 10_000, every: 1_000 }
 /** Milliseconds after which the other addresses of a name are tried, too. */
 const LATE = 1_000
@@ -34,8 +34,8 @@ const LATE = 1_000
 /**
  * Dials each address, and keeps it connected for ever: a seed that is away is redialled with jittered
  * backoff of up to 10 s. Addresses need no peer id: `/dns4/cache-0.internal/tcp/4001` is enough.
- * This node's own address among them does nothing. Behind a name there may be several members, this node
- * among them, and the system always names the same one first: all of them are dialled. Of more than 1,000 the first 1,000 count.
+ * This node's own address among them does nothing. A name may resolve to several members, this node
+ * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000 addresses count.
  *
  * libp2p's own bootstrap module dials once and drops addresses without a peer id, hence this one.
  *
@@ -59,7 +59,7 @@ class Bootstrap implements DiscoverySource {
   /** By seed with a name: the peer that answered at each of the name's addresses. */
   readonly #behind = new Map<Multiaddr, ReadonlyMap<string, PeerId>>()
   readonly #waits = new Set<() => void>()
-  /** Of addresses behind names. */
+  /** Limits concurrent dials to the addresses that names resolve to. */
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
   #list: AddressList | undefined
 

@@ -12,15 +12,15 @@ import type { Discovery } from '../interface/groupcache.js'
 
 export interface DnsInit {
   /**
-   * Whose A and AAAA records are the members; or, in the form `_service._proto.name`, whose SRV records are.
+   * The name whose A and AAAA records list the members; or, in the form `_service._proto.name`, whose SRV records do.
    * SRV names are taken as they are: no search domain is appended.
    */
   hostname: string
-  /** Where the members listen. Needed, unless SRV records say so; beside SRV records it overrides theirs. */
+  /** The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records' ports. */
   port?: number | undefined
-  /** Milliseconds between two turns, give or take a quarter. @default 10_000 */
+  /** Milliseconds between two look-ups, give or take a quarter. @default 10_000 */
   interval?: number | undefined
-  /** Answers the questions. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts, search domains) */
+  /** Resolves the names. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts, search domains) */
   resolver?: NameResolver | undefined
   /** For tests. @default the process's own */
   clock?: Clock | undefined
@@ -30,14 +30,14 @@ export interface DnsInit {
 
 /** Milliseconds for one question to one name server, and how often it is asked. */
 const QUERY = { timeout: 2_000, tries: 2 }
-/** The pauses while nothing was ever found begin with this: at a deploy the records may come a moment later. */
+/** `first` is the first pause while no address was found: after a deploy, DNS records may appear a moment later. */
 const EAGER = { jitter: 0.25, first: 500 }
 
 /**
  * Resolves a name at once and then every `interval`, and connects to all addresses that it has. No peer
- * ids are needed, and this node's own address among them does no harm. In manual mode those who answer
- * at the addresses become the peers; otherwise those not connected yet are. When the resolver fails, or
- * has no address any more, what is known stays.
+ * ids are needed, and this node's own address among them does no harm. In manual mode the nodes that answer
+ * at the addresses become the peers; otherwise the addresses that are not connected yet are dialled. If the resolver fails, or
+ * returns no address, the known addresses stay.
  *
  * @throws InvalidParametersError when an option is wrong, or the port is missing
  */
@@ -56,7 +56,7 @@ export function dns (init: DnsInit): Discovery {
       interval,
       eager: EAGER,
       ask: async ({ signal }) => {
-        // a new one each time, because the system's name servers may have changed
+        // a new resolver each time, because the system's name servers may have changed
         const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system)) : records.addresses(resolver))
         if (failure === undefined) complaint.noteSuccess()
         else if (complaint.noteFailure(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
@@ -68,7 +68,7 @@ export function dns (init: DnsInit): Discovery {
   }
 }
 
-/** Node holds the signal of a turn, and so the resolver, for as long as this listens to it. */
+/** Runs `work` with a new resolver. Removes its abort listener afterwards: Node would keep the signal, and so the resolver, alive as long as the listener is there. */
 function withSystemResolver<T> (signal: AbortSignal, work: (resolver: NameResolver) => Promise<T>): Promise<T> {
   const resolver = new Resolver(QUERY)
   const cancel = (): void => { resolver.cancel() }
@@ -112,7 +112,7 @@ interface Target { name: string, port: number }
 export class NameRecords {
   readonly #hostname: string
   readonly #port: number | undefined
-  /** By question of the last turn: its last answer, which counts when the question is not answered. */
+  /** The latest answer to each query of the last turn. It is reused when that query fails. */
   #known = new Map<string, readonly unknown[]>()
 
   constructor (hostname: string, port: number | undefined) {
@@ -121,10 +121,10 @@ export class NameRecords {
   }
 
   /**
-   * As multiaddrs, in a fixed order, because servers shuffle theirs. A question that is not answered counts as
-   * answered as last time; `failure` tells of it.
+   * Returns the addresses as multiaddrs, sorted, because servers shuffle their records. A query that fails
+   * reuses its last answer, and `failure` reports it.
    *
-   * @throws Error when there is no address, with why
+   * @throws Error with the reason, when there is no address
    */
   async addresses (resolver: NameResolver): Promise<{ addresses: string[], failure: Error | undefined }> {
     const turn = new Turn(resolver, this.#known)
@@ -175,7 +175,7 @@ class Turn {
     ])
     if (found.flat().length > 0 || this.#resolver.lookup === undefined) return found.flat()
     const entries = await this.#ask(`any ${name}`, async () => this.#resolver.lookup?.(name, { all: true }), isEntry, 'of the system')
-    // the name is the system's, so it does not matter that the name servers did not answer
+    // the system knows the name, so it does not matter that the name servers did not answer
     if (entries.length > 0) for (const type of ['A', 'AAAA']) this.#failures.delete(`${type} ${name}`)
     return entries.map(({ address }) => address)
   }
@@ -194,7 +194,7 @@ class Turn {
     try {
       answers = usable(question, await ask(), isOne)
     } catch (err) {
-      // the system says the same when it could not ask anybody, for example without a free file descriptor
+      // the system's look-up also reports "not found" when it could not ask, for example without a free file descriptor
       const isAnswer = whose === undefined || before.length === 0
       if (isAnswer && ABSENT.has((err as NodeJS.ErrnoException | undefined)?.code)) return []
       this.#failures.set(question, err)

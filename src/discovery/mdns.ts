@@ -1,5 +1,5 @@
-// Discovery by multicast DNS: of the nodes on the local network, which is the default and needs no configuration, and of the processes of this machine,
-// for which nothing leaves the loopback interface.
+// Discovery by multicast DNS. mdns() finds nodes on the local network; it is the default and needs no configuration. host() finds processes of this machine,
+// and sends nothing beyond the loopback interface.
 
 import { isLoopback } from '../libp2p/ip-ranges.js'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -59,7 +59,7 @@ export function mdns (init: MdnsInit = {}): Discovery {
         const { libp2pMdns, multicastDns } = await import('./multicast-dns.js')
         if (isStopped) return
         onIPv6 = interfacesWithIPv6().map(zone => speakIPv6(multicastDns, { zone, tag, interval, context, onQuestion: () => { answers.call() }, onFound: addresses => { introductions.found(addresses) } }))
-        // `broadcast` tells of private addresses alone: on a network with public ones nobody would be found. So the answers above are ours
+        // `broadcast` announces only private addresses, so nobody would be found on a network with public ones. `answers` above responds instead
         const made = module = libp2pMdns({ serviceTag: tag, interval, peerName: name, broadcast: false })({
           peerId,
           logger: components.logger,
@@ -89,9 +89,9 @@ export function mdns (init: MdnsInit = {}): Discovery {
 /** libp2p types the module as a discovery only, and starts and stops it itself. */
 type MdnsModule = ReturnType<ReturnType<typeof libp2pMdns>> & DiscoverySource & { mdns?: MulticastDNS, _queryInterval?: NodeJS.Timeout | null }
 
-// libp2p's module speaks IPv4 alone. A network may have none, and some of its hosts may have none.
+// libp2p's module speaks only IPv4, which a network, or some of its hosts, may lack. The code below adds IPv6.
 
-/** Of multicast DNS, RFC 6762 §3. */
+/** The IPv6 group of multicast DNS, RFC 6762 §3. */
 const IPV6_GROUP = 'ff02::fb'
 
 interface IPv6Init {
@@ -108,12 +108,12 @@ export function interfacesWithIPv6 (): string[] {
   try {
     return Object.entries(networkInterfaces()).flatMap(([name, addresses]) => addresses?.some(({ family, internal }) => family === 'IPv6' && !internal) === true ? name : [])
   } catch {
-    // that takes a file descriptor
+    // listing the interfaces needs a free file descriptor
     return []
   }
 }
 
-/** Asks on one interface, and listens there. A question is asked twice at first: whoever starts in the same moment may not listen yet. */
+/** Queries and listens on one interface. Sends the first query twice, because a node that starts at the same moment may not listen yet. */
 function speakIPv6 (multicastDns: typeof createMulticastDns, { zone, tag, interval, context: { log }, onQuestion, onFound }: IPv6Init): MulticastDNS {
   const udp = createSocket({ type: 'udp6', reuseAddr: true, ipv6Only: true })
   const mdns = multicastDns({ type: 'udp6', ip: IPV6_GROUP, interface: `::%${zone}`, bind: false, socket: udp })
@@ -132,7 +132,7 @@ function speakIPv6 (multicastDns: typeof createMulticastDns, { zone, tag, interv
   return mdns
 }
 
-/** As libp2p writes it. */
+/** Parses a TXT string in libp2p's format, `dnsaddr=<multiaddr>`. */
 function parseOnNetwork (text: string): Multiaddr[] {
   try {
     return [multiaddr(text.replace(/^dnsaddr=/, ''))]
@@ -149,13 +149,13 @@ export interface HostInit {
 }
 
 const LOOPBACK = '127.0.0.1'
-/** Of multicast DNS, RFC 6762 §5. */
+/** The port of multicast DNS, RFC 6762 §5. */
 const PORT = 5353
 /** A TXT string holds 255 bytes. */
 const MAX_TXT_BYTES = 255
-/** Queries of a fresh node: processes that start together hear each other at the second one at the latest. */
+/** Milliseconds after its start at which a node queries. Processes that start together hear each other by the second query. */
 const FIRST_QUERIES = [0, 100, 300, 600, 1_000] as const
-/** Between two answers of one node, RFC 6762 §6: everybody hears each of them. */
+/** Least milliseconds between two answers of one node, RFC 6762 §6: every node hears each answer. */
 const ANSWER_INTERVAL = 1_000
 
 /**
@@ -175,7 +175,7 @@ class HostSource implements DiscoverySource {
   readonly #tag: string
   readonly #introductions: FoundPeers
   readonly #answers: Throttle
-  /** Another process has asked since this node's last query. This node need not ask then: all processes hear the answers. */
+  /** A query was heard since this node's last turn, possibly its own. This node need not ask then: all processes hear the answers. */
   #isAsked = false
   /** Whether another process has answered. */
   #isAnswered = false

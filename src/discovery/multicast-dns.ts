@@ -1,4 +1,4 @@
-// The packages for multicast DNS: read when a node starts that uses them, and loaded so that a bundle can hold them. multicast-dns is CommonJS
+// Imports the packages for multicast DNS, only when a node that uses them starts, and in a way that works in a bundle. multicast-dns is CommonJS
 // and requires modules of Node.js. In an ES module that esbuild has made, such a call looks for a global `require`, and throws if there is none.
 // So there is a global `require` while the package loads, which no other code sees: imports are evaluated in order and without a pause.
 

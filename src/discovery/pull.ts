@@ -1,5 +1,5 @@
-// Discovery by asking a function again and again: Consul, the Kubernetes API, a database table. What other sources share with it is here, too: reading a list,
-// trying again what has failed, and how often the log says so.
+// Discovery by asking a function again and again: Consul, the Kubernetes API, a database table. This file also has helpers that other sources share: reading a list,
+// retrying after failures, and limiting how often a failure is logged.
 
 import { durationOption, functionOption, optionsObject } from '../validation.js'
 import { LIST_TIMEOUT, MAX_LISTED_ADDRESSES } from '../constants.js'
@@ -23,7 +23,7 @@ export interface PullInit {
 /**
  * Calls `fn` at once and then every `interval`; it returns the addresses of all nodes, its own
  * included if that is easier. In manual mode they become the peers; otherwise those not connected
- * yet are. When `fn` throws, returns something else, or nothing at all, what is known stays. After
+ * yet are dialled. If `fn` throws, or returns no addresses, the known addresses stay. After
  * 30 s without an answer its signal aborts, and it is called again. Of more than 1,000 addresses the
  * first 1,000 count.
  */
@@ -35,7 +35,7 @@ export function pull (fn: PullFunction, init: PullInit = {}): Discovery {
 }
 
 export interface PollingInit {
-  /** Names in the log what is asked. */
+  /** Name of the source in the log. */
   what: string
   /** Milliseconds between an answer and the next question. */
   interval: number
@@ -88,7 +88,7 @@ export class Polling implements DiscoverySource {
     if (!signal.aborted) this.#timer = this.#clock.setTimeout(() => { void this.#turn(signal) }, this.#pause())
   }
 
-  /** The list as it is now; if it cannot be had, as it was before. */
+  /** Returns the current list, or the previous one if asking fails. */
   async #list (signal: AbortSignal): Promise<ReadonlyArray<string | Multiaddr>> {
     const { log } = this.#context
     const { what } = this.#init
@@ -137,7 +137,7 @@ export class Polling implements DiscoverySource {
 }
 
 export interface FoundList {
-  /** Each once, in the order given, at most MAX_LISTED_ADDRESSES. */
+  /** The addresses without duplicates, in the order given, at most MAX_LISTED_ADDRESSES. */
   addresses: Multiaddr[]
   /** What is wrong with the rest, in words; undefined = nothing. */
   fault: string | undefined

@@ -1,5 +1,5 @@
-// The discovery sources of a node, kept apart from each other and from the node: whatever one of them does, the node starts and stops, the others go on,
-// and the peers known so far stay. The addresses that a source lists are dialled here.
+// Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and stops, the other sources go on,
+// and the known peers stay. This file also dials the addresses that a source lists.
 
 import { Concurrency } from '../limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../constants.js'
@@ -34,9 +34,9 @@ export interface SourcesInit {
 
 /** What one source has found; it outlives a restart of the node, as manual members do. */
 interface Findings {
-  /** Its last list, in manual mode. */
+  /** The source's last list, in manual mode. */
   list: readonly Multiaddr[]
-  /** Ids that it connected to, in manual mode. At most MAX_MEMBERS. */
+  /** Ids of the peers that the source connected to, in manual mode. At most MAX_MEMBERS. */
   readonly peers: Set<string>
   readonly badList: Complaint
 }
@@ -105,7 +105,7 @@ export class Sources {
       connected: peer => finds.isSettled(peer),
       connect: (peer, options) => {
         const connecting = this.#connect(found, peer, options)
-        // a source that does not look at what becomes of it must not end the process
+        // a source that ignores this promise must not end the process with an unhandled rejection
         connecting.catch(() => {})
         return connecting
       },

@@ -13,14 +13,14 @@ export interface Member {
   /** This node itself. */
   readonly self: boolean
   readonly state: MemberState
-  /** Its share of the ring, relative to the others'. 0 = it owns nothing: it is about to leave, and hands over what it has. */
+  /** Its share of the ring, relative to the others'. 0 = it owns no keys: it only asks, waits for a place on the ring, or is handing over its values before it leaves. */
   readonly weight: number
-  /** How often the member has had to speak up for itself; higher news replaces lower. */
+  /** Version of the member's record. The member raises it, for example to refute a suspicion; news with a higher number replaces news with a lower one. */
   readonly incarnation: number
   readonly multiaddrs: readonly Multiaddr[]
 }
 
-/** As libp2p's AbortOptions, and `signal` may be undefined: it is often passed on. */
+/** Like libp2p's AbortOptions, but `signal` may be undefined, so that callers can pass on an optional one. */
 export interface SignalOptions {
   /** When it aborts, the call rejects with its reason. */
   signal?: AbortSignal | undefined
@@ -40,20 +40,20 @@ export interface LoadContext<V = unknown> {
    */
   setTtl (this: void, ms: number): void
   /**
-   * Tags this value, for `removeByTag`. Replaces what an earlier call said. At most 64 tags of 255
+   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. At most 64 tags of 255
    * bytes. To be called before the loader settles.
    *
    * @throws InvalidParametersError
    */
   setTags (this: void, tags: readonly string[]): void
   /**
-   * The value that is being renewed, and the milliseconds since it was loaded: send its ETag along, and return it where nothing has changed. Absent for
-   * a key that was removed, or has had no value here.
+   * The value that is being renewed, and the milliseconds since it was loaded. A loader can send its ETag to the source, and return the value again if nothing has changed. Absent if
+   * the key was removed, or has had no value in this process.
    */
   readonly previous?: { readonly value: V, readonly age: number } | undefined
 }
 
-/** What `loadMany` is told. */
+/** The second argument of `loadMany`. */
 export interface ManyContext {
   /** Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops. */
   readonly signal: AbortSignal
@@ -63,7 +63,7 @@ export interface ManyContext {
   setTags (this: void, key: string, tags: readonly string[]): void
 }
 
-/** By key, where one that is absent is undefined; or in the order of the keys. An error is the failure of its key alone. */
+/** The result of `loadMany`: a Map by key, in which a missing key has the value undefined, or an array in the order of the keys. An Error fails only its own key. */
 export type Many<V> = ReadonlyMap<string, V | Error> | ReadonlyArray<V | Error>
 
 /** How values become bytes. Both directions must be pure; what they throw becomes a CodecError. */
@@ -72,8 +72,8 @@ export interface Codec<V> {
   /** `bytes` may be a view of a larger buffer: copy what is kept beyond the call. */
   decode (bytes: Uint8Array): V
   /**
-   * Names how it writes values. It travels with each value: where a deploy changes it, members load for themselves what others
-   * have written in another way. Give it another name whenever old code could misread what new code writes.
+   * Names the encoding. The name travels with each value: if a deploy changes it, a member that receives a value in
+   * another format loads the value itself. Give it another name whenever old code could misread what new code writes.
    */
   readonly format?: string | undefined
 }
@@ -84,15 +84,15 @@ export interface HotOptions {
   /** No copy is served for longer, whatever its value's own ttl. @default 600_000 */
   ttl?: number | undefined
   /**
-   * Which values are copied: 'always' = each that is asked for; 'popular' = those that other members ask
-   * their owner for again within a minute or so, so that keys that are asked for once do not push out the others.
+   * Which values are copied. 'always': every value that is asked for. 'popular': only values for which other members ask
+   * the owner again within about a minute, so that keys that are asked for once do not push out the others.
    *
    * @default 'always'
    */
   promote?: 'always' | 'popular' | undefined
 }
 
-/** Milliseconds after its ttl for which a value may be handed out. Pure and quick: it runs in the way of gets; what it throws counts as 0. */
+/** Returns the milliseconds after its ttl for which a value may still be served. Must be pure and quick, because gets wait for it. If it throws, the result counts as 0. */
 export type StaleFor<V> = (value: V) => number
 
 export interface GroupOptions<V> {
@@ -100,18 +100,18 @@ export interface GroupOptions<V> {
    * Produces the value of a key. Runs at the key's owner, once for the whole cluster, however many
    * ask. null and undefined are values and are cached like any other.
    *
-   * A group with neither `load` nor `loadMany` has what is set in it: a get of anything else is undefined.
+   * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns undefined.
    */
-  // any: with V in it, TypeScript would not find V in what the function returns
+  // any: with LoadContext<V>, TypeScript would not infer V from the function's return type
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
   load? (key: string, context: LoadContext<any>): V | Promise<V>
-  /** In place of `load`: one call for all keys that are wanted at about the same time, by whichever members. */
+  /** Alternative to `load`: one call loads all keys that any members want at about the same time. */
   loadMany? (keys: readonly string[], context: ManyContext): Many<V> | Promise<Many<V>>
   /** The most keys of one call of `loadMany`. @default 1_000 */
   maxBatch?: number | undefined
   /**
-   * Takes the place of the group of this name, if there is one, with this loader and these settings: same values, and whoever has the group has it still.
-   * For hot reload. Without a loader, the loader that is there stays, and so do settings that are not given. Where the codec writes another format, values are loaded anew.
+   * Gives an existing group of this name this loader and these settings, for hot reload. Its values stay, and existing references to the group keep working.
+   * If these options have no loader and the group has one, that loader stays, and so do settings that are not given. If the codec has another format, values are loaded anew.
    *
    * @default false: a second group of one name is refused, unless it is asked for by its name alone
    */
@@ -128,31 +128,31 @@ export interface GroupOptions<V> {
    */
   ttl?: number | undefined
   /**
-   * For so long after its ttl a value is still handed out, at once, while its owner loads it anew, once
-   * for the whole cluster. A function says it of each value, at its owner.
+   * For this long after its ttl, gets return the old value at once while its owner reloads it, once
+   * for the whole cluster. A function returns the time for each value, and runs at the value's owner.
    *
    * @default 0
    */
   staleWhileRevalidate?: number | StaleFor<V> | undefined
-  /** For so long after its ttl a value is handed out when it could not be loaded anew. A function says it of each value. @default 0 */
+  /** For this long after its ttl, gets return the old value if reloading it fails. A function returns the time for each value. @default 0 */
   staleIfError?: number | StaleFor<V> | undefined
-  /** For so long a failed load is remembered, and what fails in `getOrSet`: others that would try again fail at once with its error. @default 0 */
+  /** For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once with the same error. @default 0 */
   errorTtl?: number | undefined
   /** Copies of values that other members own; false for none. */
   hot?: false | HotOptions | undefined
   /** @default messagePack() */
   codec?: Codec<V> | undefined
   /**
-   * What a caller may change of a value that it gets. 'top': the object or list itself, which is the caller's own, and not what is in it, which all callers of a process share: that is frozen.
-   * true: all of it. It is decoded for each get then, which takes as long as `JSON.parse`. false: nothing.
+   * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array; nested values are shared within the process, and frozen.
+   * true: everything; each get decodes the value anew, which takes as long as `JSON.parse`. false: nothing.
    *
    * @default 'top' for lists of up to 10,000 values and objects of up to 100 properties, false for larger ones
    */
   clone?: boolean | 'top' | undefined
   /**
    * Loads of this group that run at a time on this node, a call of `loadMany` being one. The next 16,384 wait for their turn, for 30 s at the most, or for half a
-   * second while more come than can be done. Gets beyond that fail with an OverloadedError. A load that waits for another one of
-   * its group keeps its place meanwhile, so that they may wait for each other: let it ask another group.
+   * second while more come than can be done. Gets beyond that fail with an OverloadedError. A load that waits for another load of
+   * the same group keeps its slot meanwhile, so such loads can block each other: have the loader ask another group instead.
    *
    * @default 1_000
    */
@@ -160,14 +160,14 @@ export interface GroupOptions<V> {
   /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
   loadTimeout?: number | undefined
   /**
-   * When the owner's load failed, load here, as Go's groupcache does. false: the owner's error is the answer.
+   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a circle of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
    *
    * @default true
    */
   loadLocallyOnLoadError?: boolean | undefined
   /**
-   * 2: the member that owns a key if its owner dies has a copy of its value. When a process is killed, nothing that it had is loaded again, and nothing that was
-   * `set` is lost. Takes twice the memory: where `maxBytes` is reached, second copies go first.
+   * 2: the member that would take over a key from its owner keeps a second copy of the value. When a process is killed, none of its values is loaded again, and nothing that was
+   * `set` is lost. Takes twice the memory; when `maxBytes` is reached, second copies are dropped first.
    *
    * @default 1
    */
@@ -185,41 +185,41 @@ export interface SetOptions extends SignalOptions {
   /** For `removeByTag`. */
   tags?: readonly string[] | undefined
   /**
-   * 'all': until no member answers a later get with what was there before. 'owner': until the owner has the new value; it tells the others behind that,
-   * so for a moment another process may answer with its old copy, and for up to 5 s one that is out of touch. This process does not. @default 'all'
+   * How long `set` waits. 'all': until no member answers a later get with the old value. 'owner': until the owner has the new value; the owner tells the others afterwards.
+   * Another process may then answer with its old copy for a moment, or for up to 5 s if it is out of touch. This process does not. @default 'all'
    */
   wait?: 'all' | 'owner' | undefined
 }
 
 export interface GetOrSetOptions extends GetOptions {
-  /** Of the value that is made, unless its maker says otherwise by `setTtl`. @default the group's `ttl` */
+  /** Milliseconds that the new value lives, unless `load` calls `setTtl`. @default the group's `ttl` */
   ttl?: number | undefined
-  /** Likewise. */
+  /** Tags of the new value, unless `load` calls `setTags`. */
   tags?: readonly string[] | undefined
 }
 
 /** The right to make the value of a key. Nobody else has it until it is used, its process has gone, or `loadTimeout` has passed. */
 export interface Claim<V> {
   /**
-   * Puts the value in place, for all who wait for it.
+   * Stores the value, and gives it to all callers that wait for it.
    *
-   * @returns false when it is not kept: it was removed meanwhile, or the claim is over
+   * @returns false if the value is not kept: the key was removed meanwhile, or the claim has ended
    * @throws CodecError | ValueTooLargeError
    */
   set (value: V, options?: SetOptions): Promise<boolean>
-  /** There will be no value: the next one that waits has the claim. */
+  /** Gives up the claim without a value. The next caller that waits gets the claim. */
   release (): void
 }
 
-/** Options of a group that loads nothing, or whose `loadMany` returns a Map: what it has no value for is undefined. */
+/** Options of a group that has no loader, or whose `loadMany` returns a Map. In such a group, a get of a key without a value returns undefined. */
 export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & ({ loadMany?: undefined } | { loadMany: (keys: readonly string[], context: ManyContext) => ReadonlyMap<string, V | Error> | Promise<ReadonlyMap<string, V | Error>> })
 
-/** One cache of the cluster, with its own loader. `Absent` is what it brings besides values, where there is none: undefined, or nothing. */
+/** One cache of the cluster, with its own loader. `Absent` is the result for a key without a value: `undefined`, or `never` if every key has one. */
 export interface Group<V, Absent = never> {
   readonly name: string
   /**
    * The value of a key: from this process's memory, else from its owner's, else loaded once for the
-   * whole cluster. What is in a value is frozen, because all callers share it; see `clone`.
+   * whole cluster. A value's contents are frozen, because all callers share them; see `clone`.
    *
    * ```ts
    * const users = cache.group('users', { load: async id => db.findUser(id), ttl: 60_000 })
@@ -245,14 +245,14 @@ export interface Group<V, Absent = never> {
    * @throws what `get` throws
    */
   getMany (keys: readonly string[], options?: GetOptions): Promise<Array<V | Absent>>
-  /** As {@link getMany}, with an outcome for each key: one that fails, even for being no key, fails alone. */
+  /** As {@link getMany}, with an outcome for each key. A key that fails, even an invalid one, does not affect the others. */
   getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V | Absent>>>
-  /** In a group whose values have no type of their own, the function says which one it brings. */
+  /** In a group without a value type, the result has the type that `load` returns. */
   // such a group takes anything. `set` is a property here, and no method, so that TypeScript compares that strictly
   getOrSet<T> (this: { set: (key: string, value: unknown) => unknown }, key: string, load: (context: LoadContext<T>) => T | Promise<T>, options?: GetOrSetOptions): Promise<T>
   /**
-   * The value of a key; where there is none, what `load` makes: once for the whole cluster, in the process of one of those that ask. The others wait for
-   * it, and when it fails, the next one's `load` is called. A hit costs what `get` costs. Meant for groups without a loader.
+   * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process. The other callers wait for
+   * that value; if the load fails, the next caller's `load` runs. A hit costs what `get` costs. Meant for groups without a loader.
    *
    * ```ts
    * const rates = cache.group('rates', { ttl: 60_000 })
@@ -262,49 +262,49 @@ export interface Group<V, Absent = never> {
    * @throws LoadError when this caller's `load` failed; else what `get` throws
    */
   getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V>
-  /** As {@link getOrSet} for a value that is made elsewhere: the first that asks has the claim, and the others wait for what it sets. */
+  /** As {@link getOrSet}, for a value that other code makes. If the key has no value, the first caller gets a {@link Claim}, and the others wait for the value that it sets. */
   claim (key: string, options?: GetOptions): Promise<{ readonly value: V } | Claim<V>>
-  /** As {@link get}, with what a `Cache-Control` needs: the milliseconds since the value was loaded, and for which it is fresh; undefined = it has no end. */
+  /** As {@link get}, with the figures for a `Cache-Control` header. `age`: milliseconds since the value was loaded. `ttl`: milliseconds for which it stays fresh; undefined = for ever. */
   getEntry (key: string, options?: GetOptions): Promise<{ readonly value: V | Absent, readonly age: number, readonly ttl: number | undefined }>
-  /** Whether the cluster has a fresh value of a key. Has nobody load it, and as a rule nobody send it. @throws what `get` throws */
+  /** Whether the cluster has a fresh value for a key. Never runs a loader, and usually does not transfer the value. @throws what `get` throws */
   has (key: string): Promise<boolean>
-  /** The keys of fresh values that any member has in memory, as their owner. What is stored meanwhile may be missing, or come twice. */
+  /** The keys of all fresh values that their owners have in memory. A key that is stored during the iteration may be missing, or appear twice. */
   keys (options?: { prefix?: string | undefined }): AsyncIterable<string>
   /** The value if this process has it in memory, else undefined. Asks nobody. @throws CodecError when it cannot be decoded */
   peek (key: string): V | undefined
   /**
-   * Puts a value in place of what the cluster has: at the owner, gone everywhere else. When it resolves
-   * no member answers with an older one.
+   * Replaces the value of a key: the owner stores the new value, and all other members drop their copies. When it resolves,
+   * no member answers with an older value.
    *
    * ```ts
    * await users.set('42', user, { ttl: 60_000, tags: ['team:7'] })
    * ```
    *
    * @throws CodecError | ValueTooLargeError when the value cannot be kept
-   * @throws OwnerUnreachableError when neither the owner nor who takes its place could be reached in 30 s
+   * @throws OwnerUnreachableError when neither the owner nor its replacement could be reached in 30 s
    * @throws NotStartedError when the node stops meanwhile
    */
   set (key: string, value: V, options?: SetOptions): Promise<void>
-  /** As {@link set}, for many at once. Rejects when all have ended, with the first failure. */
+  /** As {@link set}, for many entries. If any fails, rejects with the first failure after all have ended. */
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void>
   /**
    * Removes a key everywhere: when it resolves, no member answers a later get with a value whose load
-   * began before. A member that does not confirm is waited out until its lease has ended, 5 s after it was
-   * last in touch; an owner that does not, until it answers or the ring has another one.
+   * began before. If a member does not confirm, the call waits until that member's lease has ended, 5 s after it was
+   * last in touch. If the owner does not confirm, the call waits until it answers or the ring has another owner.
    *
    * ```ts
    * await db.updateUser('42', changes)   // the database first
    * await users.remove('42')
    * ```
    *
-   * @throws InvalidationIncompleteError when the owner, or who takes its place, could not be reached in
+   * @throws InvalidationIncompleteError when neither the owner nor its replacement could be reached in
    * 30 s. The copy here is gone in any case.
    * @throws NotStartedError when the node stops meanwhile
    */
   remove (key: string, options?: SignalOptions): Promise<void>
   /**
-   * Has a value be old from now on: when it resolves, no member takes it for fresh. Within `staleWhileRevalidate` it is answered while it is loaded
-   * anew, once for the whole cluster; in a group without that it is answered only where loading fails within `staleIfError`. The loader has it as `previous`.
+   * Marks a value as old: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets return it while it is reloaded,
+   * once for the whole cluster. Without that option, gets return it only if loading fails within `staleIfError`. The loader receives it as `previous`.
    *
    * @throws as {@link remove}
    */
@@ -314,7 +314,7 @@ export interface Group<V, Absent = never> {
   /** As {@link remove}, with one request to each owner. */
   removeMany (keys: readonly string[], options?: SignalOptions): Promise<void>
   /**
-   * As {@link remove}, for all values with a tag. Every member is the owner of some.
+   * As {@link remove}, for all values with a tag. Any member may own some, so all members take part.
    *
    * ```ts
    * const users = cache.group('users', { load: (id, { setTags }) => { setTags(['team:7']); return db.findUser(id) } })
@@ -322,19 +322,19 @@ export interface Group<V, Absent = never> {
    * ```
    */
   removeByTag (tag: string, options?: SignalOptions): Promise<void>
-  /** As {@link remove}, for the whole group. Every member is the owner of a part of it. */
+  /** As {@link remove}, for the whole group. Any member may own some of its keys, so all members take part. */
   clear (options?: SignalOptions): Promise<void>
   /**
-   * This process has the group no more, and owns none of its keys; calls that are under way, and later ones, reject with NotStartedError. Another group
+   * Closes the group in this process, which then owns none of its keys. Calls that are under way, and later ones, reject with NotStartedError. Another group
    * of this name may be created then.
    */
   close (): Promise<void>
   /** The member that owns a key on this node's ring. */
   owner (key: string): Member
-  /** The member that owns it when its owner has gone, and is asked when that cannot be reached; undefined when there is but one. */
+  /** The member that would own a key if its owner left; a get asks it when the owner cannot be reached. undefined if there is no such member. */
   successor (key: string): Member | undefined
   /**
-   * Who owns a key, and which members have its value in memory: asks all of them, and has nobody load. `timeout` is how long each may take.
+   * Finds the owner of a key, and the members that have its value in memory. Asks all members, and runs no loader. `timeout` is how long each member may take.
    *
    * @default a timeout of 1_000
    */
@@ -344,11 +344,11 @@ export interface Group<V, Absent = never> {
 
 export interface Located {
   readonly owner: Member
-  /** Who is asked when the owner cannot be. */
+  /** The member that a get asks when the owner cannot be reached. */
   readonly successor: Member | undefined
-  /** 'main': as its owner; 'stale': as its owner, old, and served while it is loaded anew; 'hot': a copy. */
+  /** Members that have the value. 'main': as its owner; 'stale': as its owner, but old, and served while it is reloaded; 'hot': as a copy. */
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
-  /** Who has the second copy, which outlives the owner: see `copies`. */
+  /** Members that have the second copy, which outlives the owner: see `copies`. */
   readonly secondAt: Member[]
   /** Members that did not answer, or do not have the group. */
   readonly unknown: Member[]
@@ -358,7 +358,7 @@ export interface GroupStats {
   /**
    * Gets of valid keys on a started node, those of `getMany` included, each different key once:
    * mainHits + hotHits + joined + flights of this node's own callers.
-   * A getOrSet or claim that waits for another caller's value counts by what it found before.
+   * A getOrSet or claim that waits for another caller's value is counted by what it found before it waited.
    */
   gets: number
   /** gets answered by the main cache; old values within `staleWhileRevalidate` included. */
@@ -369,21 +369,21 @@ export interface GroupStats {
   hotHits: number
   /** gets that joined a flight of this node already under way. */
   joined: number
-  /** gets answered by another member; those that `joined` one of them not counted again. */
+  /** gets answered by another member. Gets that `joined` such a get are not counted again. */
   peerHits: number
-  /** gets answered by a load on this node, or by what took its place: a former owner's value, or an old one within `staleIfError`; likewise. */
+  /** gets answered by a load on this node, or instead by a former owner's value or an old value within `staleIfError`. Excludes `joined` gets. */
   loaded: number
-  /** gets that found no value, in a group without a loader; likewise. */
+  /** gets that found no value, in a group without a loader. Excludes `joined` gets. */
   misses: number
   /** Requests sent to other members for a value, former owners excluded. */
   peerGets: number
   /** peerGets that brought no value. */
   peerErrors: number
-  /** Runs of the loader on this node, for whomever, and to renew old values; one for each call of `loadMany`. */
+  /** Runs of the loader on this node, for any member's gets and to renew old values. A call of `loadMany` counts as one. */
   loads: number
-  /** loads that brought no value, or not all. */
+  /** loads that brought no value or, for `loadMany`, not all values. */
   loadErrors: number
-  /** Values that came from who owned their key before the ring changed, in place of a load. */
+  /** Values that came from their key's former owner after a change of the ring, instead of from a load. */
   takenOver: number
   /** Requests of other members for a value. */
   serverGets: number

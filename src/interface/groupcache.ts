@@ -19,7 +19,7 @@ export interface GroupcacheComponents {
   logger: ComponentLogger
   /** Carries membership news; needed unless `membership` is 'manual'. */
   pubsub: GossipSub
-  /** Where it is there, this node's metrics are registered with it; see docs/operating.md. */
+  /** If present, this node registers its metrics here; see docs/operating.md. */
   metrics?: Metrics | undefined
 }
 
@@ -33,15 +33,15 @@ export interface RpcInit {
   timeout?: number | undefined
 }
 
-/** How often members look after each other, and how long they wait before they give one up. All in milliseconds but `indirectProbes`. */
+/** How often members probe each other, and how long they wait before they declare one dead. All in milliseconds except `indirectProbes`. */
 export interface Timing {
-  /** Between two probes of one node: SWIM's protocol period. */
+  /** Time between two probes that a node sends: SWIM's protocol period. */
   probeInterval: number
-  /** A probed member that has not answered by then, neither to us nor to those we asked, is suspected. */
+  /** A probed member is suspected if it has not answered within this time, neither directly nor through other members. */
   probeTimeout: number
-  /** A suspected member is probed one last time after so long, and dead if it is silent, when enough others suspect it as well. */
+  /** If enough others suspect a member too, it is probed one last time after this long, and declared dead if it stays silent. */
   suspicionMin: number
-  /** And after so long when nobody else does. */
+  /** Replaces `suspicionMin` when no other member shares the suspicion. */
   suspicionMax: number
   /** How many others are asked to probe a member that does not answer. */
   indirectProbes: number
@@ -54,7 +54,7 @@ export interface Timing {
 export type TimingPreset = 'local' | 'lan' | 'wan'
 
 /**
- * How members look after each other: a preset, and what is to be different from it.
+ * How members probe each other: a preset, and the timings that override it.
  *
  * `lan`, the default, gives up a killed process at once and a frozen one within 5 s; `local`, for processes of one machine, is quicker;
  * `wan`, for members far apart, is more patient. docs/membership.md has the formulas.
@@ -64,24 +64,24 @@ export interface MembershipInit extends Partial<Timing> {
   preset?: TimingPreset | undefined
 }
 
-/** How a node that stops passes what it has on to the members that own it then, the values used last first. */
+/** Limits for the hand-over, in which a stopping node passes its values to their new owners, the most recently used first. */
 export interface HandOverInit {
-  /** Milliseconds for which it may hold up `stop()`. @default 5_000 */
+  /** Milliseconds for which the hand-over may delay `stop()`. @default 5_000 */
   timeout?: number | undefined
   /** Bytes of values, keys and bookkeeping, all groups together. @default 1 GiB */
   maxBytes?: number | undefined
 }
 
 export interface HandOverProgress {
-  /** 'stop': this node is about to go. 'ring change': others have come, or have other weights. */
+  /** 'stop': this node is about to leave. 'ring change': members have joined, or their weights have changed. */
   readonly reason: 'stop' | 'ring change'
   /** Keys whose values were here and that other members own now. */
   readonly offered: number
-  /** Those of them that their new owners have by now. */
+  /** How many of the offered values their new owners have by now. */
   readonly taken: number
-  /** What the values of these took here. */
+  /** Bytes that the taken values occupied on this node. */
   readonly bytes: number
-  /** There will be no more of it: all is handed over, its time is up, or nobody takes the rest. */
+  /** The hand-over has ended: everything is handed over, its time is up, or no member takes the rest. */
   readonly isDone: boolean
 }
 
@@ -92,47 +92,47 @@ export interface OldValues {
   readonly since: Date
   /** The failure. */
   readonly reason: Error
-  /** Values are loaded again. */
+  /** True when loading works again. */
   readonly isOver: boolean
 }
 
 export interface GroupcacheInit {
   /**
-   * Nodes of other clusters are never joined. Those with the same name are one cluster, whatever they run. Without one, only copies of the same
-   * application join: it is known by the name in the nearest `package.json` above the main script, else by the script's own name.
+   * Nodes of other clusters are never joined. Nodes with the same name are one cluster, whatever code they run. Without a name, only copies of the same
+   * application join. An application is identified by the name in the nearest `package.json` above the main script, else by the script's own name.
    *
    * @default 'default'
    */
   cluster?: string | undefined
   /**
-   * This node's position on the ring; give it a stable one and a restart gets the same keys back. One for each process: of two that are
-   * alive the older one has it, and the other owns nothing, and says so: `ready` rejects with NameTakenError.
+   * This node's position on the ring; give it a stable one and a restart gets the same keys back. Each process needs its own name. If two live
+   * processes share one, the older keeps it; the other owns nothing, and its `ready` rejects with NameTakenError.
    *
    * @default the peer id
    */
   name?: string | undefined
   /**
-   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: it only asks. It owns no key, and keeps only copies for a moment, as every
-   * member does. Its loaders run for keys whose owners have none.
+   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: the node only asks. It then owns no keys, and keeps only hot copies, as every
+   * member does. Its loaders run for keys whose owners have no loader.
    *
    * @default 1
    */
   weight?: number | undefined
   /**
-   * What this node shares with others that may fail together, beside their machine: a data centre, a rack, a cloud's availability zone such as 'eu-1a'. Of groups with
+   * The failure zone of this node: a data centre, a rack, or a cloud's availability zone such as 'eu-1a'. In groups with
    * `copies: 2` the second copy of a value goes to another zone, if there is one, else to another machine, if there is one.
    *
-   * @default the environment's GROUPCACHE_ZONE. Without either, machines alone count, and nodes know by themselves which of them share one
+   * @default the environment's GROUPCACHE_ZONE. Without either, only machines count; nodes detect by themselves which of them share a machine
    */
   zone?: string | undefined
   /**
-   * This node keeps values of every group that any member has, and needs no code for them. Who asks for a value that is not there and has the loader makes it, once
+   * This node keeps values of every group that any member has, and needs no code for them. If a value is missing, a member that asks for it and has the loader loads it, once
    * for the cluster.
    *
    * @default false
    */
   store?: boolean | undefined
-  /** Where other members are looked for, all at once. [] = nowhere. @default [mdns()] */
+  /** Sources that look for other members; all run at the same time. [] = none. @default [mdns()] */
   discovery?: Discovery[] | undefined
   /**
    * 'gossip': members tell each other who is there. 'manual': the ring is this node plus what
@@ -141,34 +141,34 @@ export interface GroupcacheInit {
   membership?: 'gossip' | 'manual' | MembershipInit | undefined
   rpc?: RpcInit | undefined
   /**
-   * What all groups of this process may take together; each group's own `maxBytes` holds below it. Beyond it goes what was not used for the longest
-   * time, in whichever group.
+   * Bytes that all groups of this process may take together; each group's own `maxBytes` applies as well. Beyond this limit, values are evicted
+   * across all groups, by the same rules as within one group.
    *
-   * @default a quarter of the memory that the process may take, or half of V8's heap where that is less; never less than groups were given by their own `maxBytes`
+   * @default a quarter of the memory that the process may take, or half of V8's heap if that is less; never less than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or all of the heap
    */
   maxBytes?: number | undefined
   /**
-   * What `stop()` does before it says goodbye: this node owns nothing any more, goes on answering, and passes its values on to those who own
-   * them now, the ones used last first. Not in manual membership, where the others are told by nobody.
+   * Limits the hand-over that `stop()` does before it says goodbye: this node gives up its keys, goes on answering, and passes its values to their new
+   * owners, the most recently used first. Manual membership has no hand-over, because nobody tells the other members of the change.
    */
   handOver?: HandOverInit | undefined
   /**
-   * A folder in which values outlive a restart of everything. What `stop()` can hand to no other member is written there, and the next processes take up
-   * what is theirs. Processes of one machine share it. `handOver` limits how long that takes, and how much is kept.
+   * A folder in which values outlive a restart of everything. `stop()` writes the values there that it cannot hand to another member, and the next processes restore
+   * the values of their own keys. Processes of one machine share it. `handOver` limits how long that takes, and how much is kept.
    *
    * @default none: when the last member stops, its values are gone
    */
   folder?: string | undefined
   /**
-   * Where this node says, in a line each, that a member died, is back or has left, that a loader fails or is well again, and that something has too little
-   * memory or cannot be reached: `console`, or what pino or winston make. false: nowhere.
+   * Where this node logs, one line each, that a member died, is back or has left, that a loader fails or has recovered, that a group has too little
+   * memory, or that a member cannot be reached: `console`, or a logger of pino or winston. false: no log, but a group that answers with old values still causes warnings of Node.
    *
    * @default warnings of Node, which it prints; docs/troubleshooting.md has their codes
    */
   log?: GroupcacheLog | false | undefined
 }
 
-/** What `console` has, and the loggers of pino and winston. */
+/** The logger methods that this node calls. `console` and the loggers of pino and winston have them. */
 export interface GroupcacheLog {
   info (message: string): void
   warn (message: string): void
@@ -181,7 +181,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
   announce?: string[] | undefined
   /** @default a fresh Ed25519 key */
   privateKey?: PrivateKey | undefined
-  /** Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears those of the application unless it is told not to, or `openTelemetryMetrics()`. @default none */
+  /** Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears the application's own metrics unless it is told not to, or `openTelemetryMetrics()`. @default none */
   metrics?: NonNullable<Libp2pOptions['metrics']> | undefined
   /**
    * Only nodes with the same secret can connect. At least 8 bytes; a string counts as its UTF-8. Best
@@ -192,8 +192,8 @@ export interface GroupcacheOptions extends GroupcacheInit {
    */
   secret?: Secret | readonly Secret[]
   /**
-   * Ids of the peers that may connect and be members; [] = none. Give the nodes private keys that
-   * stay, and all the same list. Combines with `secret`.
+   * Ids of the peers that may connect and be members; [] = none. Give each node a fixed private
+   * key, and all nodes the same list. Combines with `secret`.
    *
    * @default all
    */
@@ -211,16 +211,16 @@ export interface GroupcacheEvents {
   'member:fail': CustomEvent<Member>
   /** The ring has changed: some keys have another owner. */
   'ring:change': CustomEvent<{ members: readonly Member[] }>
-  /** A group begins to live on old values, because new ones cannot be loaded; and once more when that is over. */
+  /** A group begins to answer with old values because loading fails. Fires again, with `isOver`, when loading works again. */
   'group:old': CustomEvent<OldValues>
-  /** Values are handed over to those who own them now: after each part of them, and when there will be no more of it. */
+  /** Progress of a hand-over of values to their new owners. Fires after each batch, and at the end. */
   'handover:progress': CustomEvent<HandOverProgress>
 }
 
 export interface GroupcacheStats {
   /** Members alive or suspect, this one included. */
   members: number
-  /** Open connections to other members. */
+  /** How many other members this node has an open connection to. */
   connections: number
   groups: Record<string, GroupStats>
 }
@@ -234,8 +234,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   /** Alive and suspect members, this node included. */
   readonly members: readonly Member[]
   /**
-   * Creates a group: a cache of its own with its own loader. Every member creates the same groups. By its name alone, without options, it is
-   * the one that is there; where there is none yet, whoever comes with options says what it is.
+   * Creates a group: a cache of its own with its own loader. Every member creates the same groups. Called with a name alone, it returns
+   * the existing group, or creates one that the first later call with options configures.
    *
    * ```ts
    * const users = cache.group('users', { load: async id => db.findUser(id), ttl: 60_000 })
@@ -256,17 +256,17 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws NotStartedError before `start` and after `stop`
    */
   addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void>
-  /** Takes a peer off this node's ring until `addPeer` or `setPeers` names it again, whatever discovery finds. One that is no member is kept off it in the same way; an address that is nobody's is ignored. */
+  /** Takes a peer off this node's ring until `addPeer` or `setPeers` names it again, whatever discovery finds. A peer that is not a member is kept off the ring in the same way. An address of no known peer is ignored. */
   removePeer (peer: string | PeerId | Multiaddr): Promise<void>
   /**
    * Makes the ring this node and `peers`: connects to the new ones, removes those not listed.
    *
-   * @throws AggregateError of those that could not be added; the rest is applied
+   * @throws AggregateError for the peers that could not be added; the other changes still apply
    */
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
-   * Resolves when this node sees at least that many members, itself included. With `ifThere` it waits only for members that there are: whoever is alone
-   * knows it after a second or so, when all sources of `discovery` were asked.
+   * Resolves when this node sees at least that many members, itself included. With `ifThere` it waits only for members that exist: a node that is alone
+   * resolves after about a second, when it has asked all sources of `discovery`.
    *
    * ```ts
    * await cache.ready({ members: 2, ifThere: true })   // before the web server listens
@@ -279,7 +279,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void>
   stats (): GroupcacheStats
   start (): Promise<void>
-  /** Hands over what this node has, unless that was done; says goodbye to the others, rejects what is pending and closes everything. */
+  /** Hands over this node's values, unless that was done already; says goodbye to the others, rejects pending calls and closes everything. */
   stop (): Promise<void>
   [Symbol.asyncDispose] (): Promise<void>
 }
@@ -288,13 +288,13 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
 export interface StandaloneGroupcache extends Groupcache {
   readonly libp2p: Libp2p
   /**
-   * Gives the others what this node has, as `stop()` does first, within the limits of the option `handOver`. Gets are answered until `stop()`, so this can run while a web server
+   * Hands this node's values to the other members, as `stop()` does first, within the limits of the option `handOver`. Gets are answered until `stop()`, so this can run while a web server
    * still answers its last requests; `stopOnSignals` does both.
    */
   handOver (): Promise<void>
-  /** The process may end although this node runs, as with Node's servers and timers. Calls that wait for the node are waited for. */
+  /** Lets the process end while this node runs, like `unref()` of Node's servers and timers. Pending calls still keep the process running. */
   unref (): this
-  /** Takes {@link unref} back. */
+  /** Undoes {@link unref}. */
   ref (): this
 }
 
@@ -309,21 +309,21 @@ export interface DiscoveryContext {
   /** Connects and makes the peer a member. Rejects as `addPeer` does; resolves at once for a member. */
   connect (peer: string | Multiaddr, options?: SignalOptions): Promise<PeerId>
   /**
-   * To be called with a promise that settles when the source knows whom it lists: `ready({ ifThere: true })` waits for that, and for what `connect` and
+   * A source passes a promise that settles when it has its list of peers. `ready({ ifThere: true })` waits for that promise, and for the dials that `connect` and
    * `replace` begin.
    *
    * @returns the promise
    */
   follow?<T> (asking: Promise<T>): Promise<T>
-  /** Whether nothing is to be done about a peer: it is a member (in manual mode, a connected one), or the user removed it. */
+  /** Whether a source need not dial a peer: the peer is a member (in manual mode, a connected one), or the user removed it. */
   connected (peer: PeerId): boolean
   /**
-   * The complete list as the source knows it, this node itself among it if that is easier. In manual mode the lists
-   * of all sources together become the peers, whoever a source connected to besides; otherwise those listed who are
-   * no members yet are dialled, in the background and at every call, those that do not answer less and less often.
+   * Reports the source's complete list of peers, which may include this node. In manual mode the peers become the lists
+   * of all sources together, plus the peers that sources added by `connect`. Otherwise each call dials, in the background, the
+   * listed peers that are not members yet; addresses that do not answer are dialled less and less often.
    *
-   * What is wrong with a list is logged, and nobody is dropped because of it: it is empty, something in it is no
-   * address, or it has more than 1,000. So are addresses that do not answer.
+   * A faulty list is logged, and causes no peer to be dropped: one that is empty, has an item that is not an
+   * address, or has more than 1,000 items. Addresses that do not answer are logged, too.
    *
    * @throws TypeError when it is no iterable
    */
@@ -331,8 +331,8 @@ export interface DiscoveryContext {
 }
 
 /**
- * One that throws, or rejects, when it is made, started or stopped is logged, and its node goes on without it. A node
- * waits for a second at most.
+ * If a source throws or rejects when it is made, started or stopped, the node logs that and goes on without it. The node
+ * waits at most a second for `start` or `stop`.
  */
 export interface DiscoverySource {
   start (): void | Promise<void>

@@ -1,9 +1,9 @@
-// Limits for what is said before it is known who says it, or what a stream is for. libp2p reads a choice of protocols a byte at a time, for as long as there
-// is anything to read, and no timer runs meanwhile: 250 KiB of a length that does not end, or of proposals that come to nothing, are a standstill of
-// seconds. Nor does it limit what may come in a handshake.
+// Limits what a peer may send before it is authenticated, or before a stream's protocol is chosen. libp2p reads a protocol negotiation a byte at a time, as long as
+// input is left, and no timer runs meanwhile: 250 KiB of an endless length prefix, or of useless proposals, block the process for
+// seconds. Nor does libp2p limit the bytes of a handshake.
 //
-// There is no option for that. So this looks at what comes before libp2p does: it replaces methods of one connection, of one stream, and of a node's
-// upgrader, where they are as they are known to be. Where one is not, it is left as it is.
+// libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a connection, a stream, and a node's
+// upgrader. It leaves alone any object whose internals are not as expected.
 
 import { MAX_HANDSHAKE_BYTES, MAX_NEGOTIATION_BYTES, MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
@@ -14,22 +14,22 @@ import type { MessageStream, MultiaddrConnection, Upgrader } from '@libp2p/inter
 interface KnownStream {
   onData: (data: Bytes) => void
   send: (data: Bytes) => boolean
-  /** What has come, and was not read. */
+  /** Bytes that were received and not read yet. */
   readBuffer: Exclude<Bytes, Uint8Array>
-  /** Of a stream of the multiplexer: '' until it is chosen. */
+  /** Only streams of the multiplexer have this; '' until the protocol is chosen. */
   protocol?: string
 }
 
 export interface NegotiationLimits {
   /** Whether this end takes part in a protocol that the other one proposes. */
   isHandled: (protocol: string) => boolean
-  /** The peer said what no honest peer does, and is cut off. */
+  /** Called when the peer exceeds a limit that no honest peer reaches. The stream is aborted. */
   onExcess?: (err: ProtocolViolationError) => void
 }
 
 /**
- * To be called before anything is said. What comes is neither changed nor held up. This is no listener to 'message': between the choice and whoever
- * handles the protocol there is none, and for as long as there is none libp2p keeps what comes.
+ * Limits the protocol negotiation on a stream; call it before anything is sent. It neither changes nor delays data. It adds no 'message' listener, because libp2p
+ * buffers data only while there is none, and that buffer bridges the time between the choice and the protocol's handler.
  */
 export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }: NegotiationLimits): void {
   const known = stream as unknown as Partial<KnownStream>
@@ -53,9 +53,9 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
       return
     }
     negotiation.hear(data)
-    // at once: metrics put a method of their own in its place when the choice is made
+    // restores `send` at once, because metrics replace that method when the protocol is chosen
     if (!negotiation.isProposing && known.send === say) known.send = send
-    // libp2p keeps what comes until its own answer has left, which a peer that does not read prevents
+    // libp2p buffers incoming data until its own answer is sent, which a peer prevents by not reading
     const isAnswering = !negotiation.isOver || stream.direction === 'inbound'
     if (isAnswering && known.protocol === '' && (bytes += data.byteLength) > MAX_NEGOTIATION_BYTES) throw new ProtocolViolationError(`more than ${MAX_NEGOTIATION_BYTES} bytes on a stream without a protocol`)
   }
@@ -72,7 +72,7 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
   }
   known.send = say
   known.onData = data => { if (mayPass(data)) onData.call(known, data) }
-  // of a stream that was opened together with its connection
+  // a stream that was opened together with its connection may have data already
   mayPass(known.readBuffer)
 }
 
@@ -80,12 +80,12 @@ function isKnown (stream: Partial<KnownStream>): stream is KnownStream {
   return typeof stream.onData === 'function' && typeof stream.send === 'function' && typeof stream.readBuffer?.byteLength === 'number' && typeof stream.readBuffer[Symbol.iterator] === 'function'
 }
 
-// Reads along while two ends agree on a protocol, as multistream-select has it: messages of length (varint) · text · newline. Whoever speaks
-// first proposes protocols, until the other one repeats what was proposed last. What comes behind that is the protocol's own.
-/** As libp2p hands on what is sent, and what has come. */
+// Follows a protocol negotiation in the format of multistream-select: messages of length (varint) · text · newline. The end that speaks
+// first proposes protocols until the other end repeats the last proposal. All later bytes belong to the chosen protocol.
+/** The form in which libp2p passes sent and received data. */
 export type Bytes = Uint8Array | Iterable<Uint8Array> & { byteLength: number }
 
-/** Protocols whose own messages libp2p reads in the same way, so that they are read along as well. */
+/** Prefix of the identify protocols. libp2p reads their messages in the same slow way, so the limits cover those, too. */
 const IDENTIFY = '/ipfs/id/'
 
 export class Negotiation {
@@ -106,7 +106,7 @@ export class Negotiation {
     return this.#isOver
   }
 
-  /** Whether it matters what this end says: it has spoken first, and there is no choice yet. */
+  /** Whether this end's own messages must be parsed: it spoke first, and no protocol is chosen yet. */
   get isProposing (): boolean {
     return this.#isProposing && !this.#isOver
   }
@@ -130,10 +130,10 @@ export class Negotiation {
   }
 }
 
-/** The texts in what is said, put together from however many parts they come in. */
+/** Reassembles the messages of a negotiation from chunks of any size. */
 class Messages {
   #lengthBytes = 0
-  /** Of the message that comes: its length, and then what is left of that. */
+  /** The length of the current message, and then how many of its bytes are still missing. */
   #left = 0
   #isText = false
   #parts: Uint8Array[] = []
@@ -174,7 +174,7 @@ class Messages {
 
 // ---- on a connection: the two ends agree on an encryption, and those of other versions of libp2p on a multiplexer as well ----
 
-/** What is relied on of `libp2p` 3, beside the public interface: each has a protocol chosen on the connection that it is given. */
+/** What is relied on of `libp2p` 3, beside the public interface: each of these methods negotiates a protocol on the connection that it is given. */
 type KnownUpgrader = Record<typeof ENCRYPTIONS[number] | typeof MULTIPLEXERS[number], (connection: MessageStream, ...rest: unknown[]) => unknown>
 
 const ENCRYPTIONS = ['_encryptInbound', '_encryptOutbound'] as const
@@ -197,7 +197,7 @@ export function limitUpgrades (upgrader: Upgrader): void {
   for (const name of MULTIPLEXERS) limit(name, protocol => upgrader.getStreamMuxers().has(protocol))
 }
 
-// ---- in a handshake: all that somebody may send who has not proved who it is ----
+// ---- in a handshake: the bytes that a peer may send before it has proved who it is ----
 
 /** What is relied on of `@libp2p/utils` 7, beside the public interface. */
 interface DataReceiver { onData: (data: Uint8Array) => void }
@@ -205,14 +205,14 @@ interface DataReceiver { onData: (data: Uint8Array) => void }
 export interface HandshakeLimit {
   /** To be called when the handshake is over. */
   end: () => void
-  /** Whether nothing was sent at all, as by who only looks whether the port is open. */
+  /** Whether the peer sent nothing at all, as a check for an open port does. */
   readonly isSilent: boolean
 }
 
 export function limitHandshake (connection: MultiaddrConnection): HandshakeLimit {
   const receiver = connection as Partial<DataReceiver>
   const { onData } = receiver
-  // what is not counted may have been anything
+  // without a count, the peer cannot be called silent
   if (typeof onData !== 'function') {
     lapsed('@libp2p/utils', 'what somebody may send in a handshake is not limited')
     return { end: () => {}, isSilent: false }

@@ -1,13 +1,13 @@
-// What errors of libp2p and Noise mean that are told apart by nothing but their names and texts.
+// Classifies errors of libp2p and Noise that differ only in their names and texts.
 
 import { ListenError } from '../errors.js'
 
-/** Noise's, as libp2p passes it on: of an EncryptionFailedError without a cause. */
+/** Noise's message when another peer answers than the expected one. libp2p passes it on as an EncryptionFailedError without a cause. */
 const SOMEBODY_ELSE = /^Payload identity key (\S+) does not match expected remote identity key/
 
 /** Codes of Node and names of libp2p for a connection that the other end has closed. */
 const HANG_UPS = ['ECONNRESET', 'EPIPE', 'UnexpectedEOFError', 'ConnectionClosedError', 'ConnectionLostError', 'StreamResetError']
-/** The same in the middle of a handshake, of which libp2p keeps only the text. */
+/** Matches a hang-up in the middle of a handshake, of which libp2p keeps only the text. */
 const CUT_HANDSHAKE = /EOF|reset|EPIPE/i
 
 /** Whether every address that was tried refused the connection, or is somebody else's now: the peer does not listen there any more. */
@@ -26,8 +26,8 @@ export function isHangUp (err: unknown): boolean {
 }
 
 /**
- * Without the addresses where this node itself answered: all members tell of the same port of their loopback interfaces, where they were given one, and
- * that says nothing about a peer on another host.
+ * Drops from a dial error the addresses at which this node itself answered. Members with the same fixed port all announce the same loopback address, and
+ * a failure there says nothing about a peer on another host.
  *
  * @param self - this node's id
  */
@@ -39,12 +39,12 @@ export function withoutOwnAnswers (err: unknown, self: string): unknown {
   return others.length === 0 ? withoutOwnAnswers(err.errors[0], self) : new AggregateError(others, err.message)
 }
 
-/** Of libp2p's EncryptionFailedError, which keeps no cause: no encryption in common; or Noise with another prologue. */
+/** Texts of libp2p's EncryptionFailedError, which keeps no cause: the ends share no encryption protocol, or their Noise prologues differ. */
 const HANDSHAKE_FAILURES = [/^Protocol selection failed/, /^handshake stage \d validation fail/]
 /** This node's own connection gater said no. */
 const DENIALS = ['DialDeniedError', 'ConnectionInterceptedError']
 
-/** Why a dial found somebody who is not to be connected to, in words that say what to check. @returns undefined when it failed for another reason: nobody is there, it did not answer, … */
+/** Explains why a dial reached a peer and the connection was not allowed, and says what to check. @returns undefined when it failed for another reason: nobody is there, it did not answer, … */
 export function refusalReason (err: unknown): string | undefined {
   if (err instanceof AggregateError) {
     for (const each of err.errors) {
@@ -59,7 +59,7 @@ export function refusalReason (err: unknown): string | undefined {
   return 'the handshake failed: check that `secret` and `cluster` are the same on both nodes'
 }
 
-/** Why a node cannot listen, by address. libp2p names a setting that is none of ours, and the reasons with their stacks, one below the other. @returns undefined for another error */
+/** Turns libp2p's listen error into a ListenError with a reason for each address. libp2p's own message names a setting that we do not have, and lists the reasons with their stacks. @returns undefined for another error */
 export function listenErrorOf (err: unknown): ListenError | undefined {
   if (!(err instanceof Error) || err.name !== 'UnsupportedListenAddressesError') return undefined
   const lines = err.message.matchAll(/^\s*(\/\S+): (?:\w*Error: )?(.+)$/gm)

@@ -1,5 +1,5 @@
-// What gossipsub lacks: it forgets a peer when one of several connections ends, does not tell who passes on forgeries, and passes on what all have by now.
-// There is no option for any of that. The first needs nothing but public interfaces. The others watch a method, where there is one of that name.
+// Works around three gaps in gossipsub: it forgets a peer when one of several connections ends, does not report who forwards forgeries, and forwards messages that all peers already have.
+// It has no option for these. The first fix uses only public interfaces. The other two wrap a private method, if that method exists.
 
 import { equals } from 'uint8arrays/equals'
 import { OFFENCES_KEPT_FOR } from '../constants.js'
@@ -13,7 +13,7 @@ import type { Connection, Logger, PeerId } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
 
 /**
- * For a node that brings its own gossipsub, too: members of one host must not be punished for it
+ * Gossipsub settings, also for a node that brings its own gossipsub. Members must not be penalised for sharing a host
  * (gossipsub drops all traffic from the 12th on), and the news of an idle cluster should cost nothing.
  */
 export const gossipsubSettings = {
@@ -28,16 +28,16 @@ export const gossipsubSettings = {
   Dlazy: 2,
   // recognises a duplicate before its signature is verified, which costs 0.2 ms
   fastMsgIdFn: ({ from, seqno }: { from?: Uint8Array | null, seqno?: Uint8Array | null }) => `${latin1(from)}/${latin1(seqno)}`,
-  // a tag is written down anew each time that a peer leaves the mesh, and it may say so thousands of times in one message
+  // gossipsub rewrites a tag each time that a peer leaves the mesh, and a peer can announce that thousands of times in one message
   tagMeshPeers: false,
-  // who has gone is forgotten as soon as an offence is, and not kept for an hour
+  // the score of a peer that has gone is kept as long as its offences, not for an hour
   scoreParams: { IPColocationFactorWeight: 0, retainScore: OFFENCES_KEPT_FOR }
 }
 
-/** Milliseconds after the end of a connection. Gossipsub has done with its streams by then: what it is told before that it would undo. */
+/** Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo an earlier renewal. */
 const SETTLED_AFTER = 100
 
-/** Far less than libp2p keeps what it does not hear again. */
+/** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
 const RECORD_INTERVAL = 60 * 60_000
 
 export interface GossipLinksInit {
@@ -49,8 +49,8 @@ export interface GossipLinksInit {
 
 /**
  * 1. Two members have dialled each other, and have two connections; 2. the one that gossip goes over ends; 3. gossipsub takes the peer for gone, and
- * opens streams on new connections only. No news would pass between the two any more, as long as the other connection lasts. So gossipsub is told
- * of that one as if it were new, which changes nothing where it has its streams.
+ * opens streams on new connections only. No news would pass between the two any more, as long as the other connection lasts. So this class announces
+ * the remaining connection to gossipsub as if it were new, which changes nothing if gossipsub still has its streams.
  */
 export class GossipLinks {
   readonly #init: GossipLinksInit
@@ -77,7 +77,7 @@ export class GossipLinks {
 
   /**
    * 1. Six hours pass without a new stream to a connected peer, and libp2p forgets which protocols it has; 2. the peer goes; 3. gossipsub, which is told
-   * by protocol, never hears of that, and keeps it in the mesh. So what is known of connected peers is written down anew.
+   * by protocol, never hears of that, and keeps it in the mesh. So this method refreshes the records of connected peers.
    */
   async #keepRecords (): Promise<void> {
     const { components: { connectionManager, peerStore }, log } = this.#init
@@ -91,7 +91,7 @@ export class GossipLinks {
       const { protocols } = await peerStore.get(peer)
       const connection = this.#connectionTo(peer)
       if (connection === undefined) return
-      // the same one for each version of the protocol
+      // a Set, because all versions of the protocol share one topology
       const topologies = new Set(pubsub.protocols.filter(protocol => protocols.includes(protocol)).flatMap(protocol => registrar.getTopologies(protocol)))
       for (const topology of topologies) await topology.onConnect?.(peer, connection)
     } catch (err) {
@@ -107,7 +107,7 @@ export class GossipLinks {
 /** What is relied on of `@libp2p/gossipsub` 17, beside the public interface. */
 interface KnownGossipsub {
   score: {
-    /** Told of what is not signed as it says, for the score of who sent it. There is no event for that. */
+    /** Gossipsub calls this for a message with a bad signature, to lower the sender's score. It emits no event for that. */
     rejectInvalidMessage: (id: string, topic: string) => void
   }
 }
@@ -115,11 +115,11 @@ interface KnownGossipsub {
 export interface ForgeriesInit {
   pubsub: GossipSub
   topic: string
-  /** A peer passes on what its author has not signed. Whoever is honest looks at that first. */
+  /** Called when a peer forwards a message that its author has not signed. An honest peer checks the signature first. */
   onForgery: (id: string) => void
 }
 
-/** @returns what ends it */
+/** @returns a function that stops the watching */
 export function watchForgeries ({ pubsub, topic, onForgery }: ForgeriesInit): () => void {
   const { score } = pubsub as Partial<KnownGossipsub>
   const reject = score?.rejectInvalidMessage
@@ -135,7 +135,7 @@ export function watchForgeries ({ pubsub, topic, onForgery }: ForgeriesInit): ()
   score.rejectInvalidMessage = watched
   return () => {
     isWatching = false
-    // another service of the node may watch as well, through this one
+    // another service of the node may have wrapped this wrapper; then it has to stay
     if (score.rejectInvalidMessage === watched) score.rejectInvalidMessage = reject
   }
 }
@@ -144,7 +144,7 @@ export function watchForgeries ({ pubsub, topic, onForgery }: ForgeriesInit): ()
 
 /** What is relied on of `@libp2p/gossipsub` 17, beside the public interface. */
 interface Forwarder {
-  /** Passes on a message that was new here, but for `exclude`. @param source - the peer that it came from */
+  /** Forwards a new message to peers other than those in `exclude`. @param source - the peer that it came from */
   forwardMessage: (id: string, message: { from?: Uint8Array | null }, source?: string, exclude?: ReadonlySet<string>) => void
 }
 
@@ -158,9 +158,9 @@ const EVERYBODY = new class extends Set<string> {
 const ACQUAINTED_AFTER = 15_000
 
 /**
- * A member sends its news to all that it is connected to, which is everybody once it has been there for a while. Each of them would send them on to three
- * others. Now they send on what came by way of another member, and what a newcomer says. Whoever has missed something is still told soon: each second
- * gossipsub tells some peers which messages it has. For a node whose only topic is that of the members.
+ * A member sends its news to all of its connections, which after a while means all members. By default each receiver would forward the news to three
+ * others. With this patch, a receiver forwards only news that came through another member, or from a newcomer. A member that missed a message still learns of it soon: each second
+ * gossipsub tells some peers which messages it has. Use this only on a node whose only topic is the membership's.
  */
 export function spareCopies (pubsub: GossipSub, connectionManager: Pick<ConnectionManager, 'getConnections'>): GossipSub {
   const known = pubsub as GossipSub & Partial<Forwarder>

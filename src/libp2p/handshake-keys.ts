@@ -1,5 +1,5 @@
-// The keys of a handshake. Noise writes each private key out in a long form, and has it read again for each of its three uses: OpenSSL takes half a
-// millisecond for that, ten times as long as for the use itself. Here a key is read once, and kept. Noise has an option for this; all that is used is public.
+// Makes the key operations of a handshake cheaper. Noise serialises each private key and parses it again for each of its three uses. OpenSSL takes half a
+// millisecond for that, ten times as long as for the use itself. This file parses a key once, and keeps it. It uses only Noise's public option for that.
 
 import { createPrivateKey, createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from 'node:crypto'
 import type { ICryptoInterface, KeyPair, NoiseComponents } from '@libp2p/noise'
@@ -32,7 +32,7 @@ export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
   }
 }
 
-/** Whether this runtime can do all of that; see {@link HandshakeKeys}. */
+/** Whether this runtime supports all operations of {@link HandshakeKeys}. */
 export function areKeysKept (keys: HandshakeKeys): boolean {
   try {
     const [one, other] = [keys.generateX25519KeyPair(), keys.generateX25519KeyPair()]
@@ -43,7 +43,7 @@ export function areKeysKept (keys: HandshakeKeys): boolean {
   }
 }
 
-/** The same components for one Noise, which signs its static key anew in each handshake: with these it gets the same signature again. */
+/** Wraps the components of one Noise instance so that they cache the last signature: Noise signs the same static key in every handshake. */
 export function signingOnce (components: NoiseComponents): NoiseComponents {
   const { privateKey } = components
   let last: { readonly data: Buffer, readonly signature: Uint8Array } | undefined
@@ -60,7 +60,7 @@ export function signingOnce (components: NoiseComponents): NoiseComponents {
 }
 
 /**
- * Node writes the key out as it makes it. To call `export()` afterwards can stop the process for ever: 1. `export()` locks the key; 2. V8 collects
+ * Has Node export the key while it generates it. To call `export()` afterwards can stop the process for ever: 1. `export()` locks the key; 2. V8 collects
  * the job that has made the key; 3. that job waits for the same lock, on the same thread.
  */
 function newKey (): { x: string, d: string } {

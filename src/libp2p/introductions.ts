@@ -1,7 +1,7 @@
-// libp2p asks each new peer which protocols it speaks and where it listens: over a stream from each end, with a signed record that is checked, and written
-// down in four steps. Two members tell each other in the handshake, in which each proves who it is anyway. Whoever says nothing there is asked as before.
+// Replaces libp2p's identify between members. Identify asks each new peer for its protocols and addresses: it opens a stream from each end, verifies a signed record, and stores
+// the result in four steps. Members instead send these facts in the handshake, which authenticates them anyway. A peer that sends none is asked by identify.
 //
-// Noise has a field for what the transport wants to say, which only WebTransport reads. All that is used here is public, but for one property of a connection.
+// The facts travel in a Noise extension field that only WebTransport reads. This file uses public interfaces, except for one property of a connection.
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { MAX_ADDRESSES, MAX_HANDSHAKE_BYTES } from '../constants.js'
@@ -11,16 +11,16 @@ import type { Identify } from '@libp2p/identify'
 import type { Connection, Logger, Peer, SecuredConnection } from '@libp2p/interface'
 import type { NoiseExtensions } from '@libp2p/noise'
 
-/** Begins what a member says; the number is that of what follows. */
+/** Prefix of an introduction; the number is the version of its format. */
 const GREETING = 'groupcache 1 '
 
-/** What a node says of itself, and what the other one would ask it for. */
+/** The facts that a node sends about itself, for which identify would otherwise ask. */
 export interface Introduction {
   readonly protocols: readonly string[]
   readonly addresses: readonly string[]
 }
 
-/** In far less than a handshake may hold: a node that speaks more than there is room for is asked. */
+/** Far below the limit of a handshake. A node with a longer introduction sends none, and is asked by identify. */
 const MAX_BYTES = MAX_HANDSHAKE_BYTES / 4
 
 export function encodeIntroduction ({ protocols, addresses }: Introduction): Uint8Array | undefined {
@@ -28,7 +28,7 @@ export function encodeIntroduction ({ protocols, addresses }: Introduction): Uin
   return bytes.length > MAX_BYTES ? undefined : bytes
 }
 
-/** @returns undefined where nobody has introduced himself */
+/** @returns undefined if the peer sent no valid introduction */
 export function decodeIntroduction (said: readonly Uint8Array[]): Introduction | undefined {
   const texts = said.map(bytes => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString())
   const text = texts.find(text => text.startsWith(GREETING))
@@ -47,14 +47,14 @@ function isTexts (value: unknown): value is string[] {
 
 type Components = Pick<GroupcacheComponents, 'addressManager' | 'events' | 'logger' | 'peerStore' | 'registrar'>
 
-/** After these a node may have something else to say. */
+/** Events after which this node's introduction may have changed. */
 const EVENTS = ['transport:listening', 'transport:close', 'self:peer:update'] as const
 
-/** Of one node. */
+/** Sends and receives the introductions of one node. */
 export class Introductions {
-  /** For Noise, which sends in each handshake what is in the list by then. */
+  /** Passed to Noise, which sends the current contents of the list in each handshake. */
   readonly extensions: NoiseExtensions = { webtransportCerthashes: [] }
-  /** By the connection below the encryption. */
+  /** Received introductions, by the raw connection below the encryption. */
   readonly #heard = new WeakMap<object, Introduction>()
   /** By id, what the peer store holds of connected peers that have introduced themselves. */
   readonly #stored = new Map<string, Peer>()
@@ -63,7 +63,7 @@ export class Introductions {
   #isOpen = false
   #isUpToDate = false
 
-  /** To be called while the node is made. @param identify - which runs only when it is asked to */
+  /** Call this while the node is built. @param identify - the identify service, set up not to run by itself */
   serve (components: Components, identify: Identify): Identify {
     this.#components = components
     this.#log = components.logger.forComponent('groupcache:introductions')
@@ -73,7 +73,7 @@ export class Introductions {
     return identify
   }
 
-  /** All services of the node have started: it speaks now what it will. */
+  /** Call this when all services of the node have started, so that its list of protocols is complete. */
   open (): void {
     this.#isOpen = true
     this.#isUpToDate = false
@@ -84,7 +84,7 @@ export class Introductions {
     this.extensions.webtransportCerthashes.length = 0
   }
 
-  /** A handshake begins. */
+  /** Brings the introduction up to date before a handshake. */
   prepare (): void {
     if (!this.#isOpen || this.#isUpToDate || this.#components === undefined) return
     const { registrar, addressManager } = this.#components
@@ -93,14 +93,14 @@ export class Introductions {
     this.#isUpToDate = true
   }
 
-  /** A handshake is over. @param connection - below the encryption */
+  /** Records the peer's introduction after a handshake. @param connection - the raw one, below the encryption */
   hear (connection: object, { remoteExtensions }: Pick<SecuredConnection, 'remoteExtensions'>): void {
     const { webtransportCerthashes: said = [] } = (remoteExtensions ?? {}) as Partial<NoiseExtensions>
     const introduction = decodeIntroduction(said)
     if (introduction !== undefined) this.#heard.set(connection, introduction)
   }
 
-  /** Does what libp2p does once it has asked a peer. */
+  /** Stores a peer's introduction and emits 'peer:identify', as identify would. Runs identify if the peer sent none. */
   async #meet (connection: Connection, identify: Identify): Promise<void> {
     const { peerStore, events } = this.#components as Components
     const { remotePeer: peerId } = connection
@@ -116,12 +116,12 @@ export class Introductions {
       if (connection.status === 'open') this.#stored.set(peerId.toString(), peer)
       events.safeDispatchEvent('peer:identify', { detail: { peerId, protocols, listenAddrs, connection } })
     } catch (err) {
-      // it closed again, mostly
+      // usually the connection has closed meanwhile
       this.#log?.('%p was not identified - %e', peerId, err)
     }
   }
 
-  /** At each end of each stream libp2p writes down that the peer speaks its protocol. */
+  /** For each stream, libp2p writes to the peer store at both ends that the peer speaks its protocol. This skips the write if that is known already. */
   #spareWrites ({ peerStore, events }: Components): void {
     const merge = peerStore.merge.bind(peerStore)
     peerStore.merge = async (id, data, options) => {

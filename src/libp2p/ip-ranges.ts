@@ -1,12 +1,12 @@
-// What kind of address a multiaddr begins with. libp2p's own functions for this are in a package whose one entry reads ninety files, a third of all that
-// `import 'groupcache'` would read. Node.js knows how to look an address up in ranges.
+// Classifies the IP address at the start of a multiaddr. libp2p's own functions for this are in a package whose only entry loads ninety files, a third of all that
+// `import 'groupcache'` would load. So this file uses Node's BlockList.
 
 import { BlockList } from 'node:net'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 const LOOPBACK = ranges('127.0.0.0/8', '::1/128')
 
-/** Of IANA's registries of special-purpose addresses, those that are not reached from everywhere. */
+/** The ranges in IANA's registries of special-purpose addresses that are not globally reachable. */
 const PRIVATE = ranges(
   '0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.0.0.0/24', '192.0.2.0/24', '192.168.0.0/16', '198.18.0.0/15', '198.51.100.0/24', '203.0.113.0/24', '240.0.0.0/4',
   '::/128', '::1/128', '64:ff9b:1::/48', '100::/64', '2001:db8::/32', 'fc00::/7', 'fe80::/10'

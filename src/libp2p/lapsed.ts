@@ -1,15 +1,15 @@
-// What this folder does to dependencies relies on parts of them that are not public. Where such a part has changed, it is left alone, and all works
-// as it would without this folder. An operator is told once of each.
+// This folder patches private parts of dependencies. If such a part has changed, its patch is skipped, and the dependency works
+// as it would without this folder. The operator gets one warning for each skipped patch.
 
 import { warningOf } from '../errors.js'
 
 const told = new Set<string>()
 
 /**
- * To be called where something is not as it is known to be, although it is of the dependency that it is known of.
+ * Warns that a patch is skipped. Call it when an object comes from the expected dependency, but its internals have changed.
  *
  * @param dependency - the name of its package
- * @param effect - what is not done any more, and what follows from that
+ * @param effect - what the skipped patch means for the operator
  */
 export function lapsed (dependency: string, effect: string): void {
   if (told.has(effect)) return

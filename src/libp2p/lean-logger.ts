@@ -1,5 +1,5 @@
 // libp2p makes some ten loggers for each connection and stream, and asks the system each time whether standard error is a terminal. Nearly all of them
-// never write. These are libp2p's own, each made when it has something to write.
+// never write. This wrapper creates each of libp2p's loggers only when it has something to write.
 
 import { enabled, logger } from '@libp2p/logger'
 import type { ComponentLogger, Logger } from '@libp2p/interface'

@@ -1,4 +1,4 @@
-// What libp2p leaves behind: timers when a node stops, what it knows of peers that have gone, and what keeps a process running.
+// Cleans up after libp2p: timers that outlive a stopped node, records of peers that have gone, and handles that keep a process running.
 
 import { lapsed } from './lapsed.js'
 import { systemClock } from '../clock.js'
@@ -8,21 +8,21 @@ import type { ComponentLogger, PeerId, PeerStore, Connection } from '@libp2p/int
 
 // ---- timers ----
 //
-// Gossipsub's heartbeat, and the address manager's wish to tell of addresses that there are not any more. Each fires within a second, for nothing, and until
-// then a process does not end by itself. There is no option for that. So this looks at private fields, where they are as they are known to be; where they
-// are not, nothing is touched, and the process ends a second later.
+// Two timers outlive a stop: gossipsub's heartbeat, and the address manager's delayed update of addresses. Each fires uselessly within a second, and until
+// then the process cannot end by itself. libp2p has no option for that, so this code clears them through private fields. If those
+// fields have changed, it touches nothing, and the process ends a second later.
 
 /** What is relied on of `@libp2p/gossipsub` 17 and of libp2p 3, beside the public interface. */
 interface Gossipsub { status?: { heartbeatTimeout?: NodeJS.Timeout } }
 interface Addresses { _updatePeerStoreAddresses: { stop: () => void } }
 
-/** To be called before a node stops. @returns clears what is left, once it has stopped */
+/** Call this before a node stops. @returns a function that clears the timers; call it after the stop */
 export function leftoverTimers ({ pubsub, addressManager }: Pick<GroupcacheComponents, 'pubsub' | 'addressManager'>): () => void {
-  // gossipsub puts another in its place while it stops; this one goes on being told of each heartbeat until then
+  // gossipsub replaces `status` when it stops; until then this object holds the timer of the latest heartbeat
   const { status } = pubsub as unknown as Gossipsub
   const addresses = (addressManager as unknown as Partial<Addresses>)._updatePeerStoreAddresses
   return () => {
-    // of anything that is no timer of its own it takes no notice
+    // clearTimeout ignores anything that is not a timer
     clearTimeout(status?.heartbeatTimeout)
     if (typeof addresses?.stop === 'function') addresses.stop()
     else lapsed('libp2p', 'a process ends up to a second after its node has stopped')
@@ -31,10 +31,10 @@ export function leftoverTimers ({ pubsub, addressManager }: Pick<GroupcacheCompo
 
 // ---- peers that have gone ----
 //
-// libp2p looks at what is too old only when the same peer is asked for again, so processes that come and go with new ids would fill its peer store for as
-// long as the node runs, with 8 KiB each: the few bytes of a record keep the slab of memory that they were cut from.
+// libp2p expires a peer's record only when that peer is looked up again. So processes that come and go with new ids would fill its peer store for as
+// long as the node runs, with 8 KiB each: the few bytes of a record keep alive the slab of memory that they were cut from.
 
-/** Milliseconds between two looks. */
+/** Milliseconds between two sweeps of the peer store. */
 export const SWEEP_INTERVAL = 60_000
 
 export interface GonePeersInit {
@@ -69,31 +69,31 @@ export class GonePeers {
     try {
       for (const { id } of await peerStore.all()) if (!isPresent(id)) await peerStore.delete(id)
     } catch (err) {
-      // it is tried again; what is left is only memory
+      // the next sweep tries again; leftover records only cost memory
       logger.forComponent('groupcache').error('what is known of peers that have gone could not be forgotten - %e', err)
     }
-    // not stopped meanwhile
+    // schedules the next sweep, unless stop() was called meanwhile
     if (this.#timer === timer) this.start()
   }
 }
 
 // ---- what keeps a process running ----
 //
-// libp2p has no say in that, so what does is told here: sockets, two timers of gossipsub's, and one of yamux's. Where a later
-// version has them elsewhere, the process runs on until the node is stopped.
+// libp2p has no `unref()`, so this code unrefs each handle itself: sockets, two timers of gossipsub's, and one of yamux's. If a later
+// version keeps them elsewhere, the process runs on until the node is stopped.
 
 /** What Node's servers, sockets and timers have in common. */
 interface Handle { ref?: () => void, unref?: () => void }
 
-/** The parts of libp2p's that have them. */
+/** The libp2p components that hold such handles. */
 interface Parts extends Omit<GroupcacheComponents, 'pubsub'> {
   transportManager?: { getListeners?: () => Array<{ server?: Handle }> }
   pubsub?: { score?: { _backgroundInterval?: Handle }, status?: { heartbeatTimeout?: Handle } }
 }
 
-/** Milliseconds in which the first ping of a connection has its answer, mostly. */
+/** Milliseconds within which the first ping of a connection is usually answered. */
 const FIRST_PING = 500
-/** Milliseconds for which the process goes on at a time while a call waits. */
+/** Milliseconds of each timer that keeps the process running while a call waits. */
 const MOMENT = 20
 
 export class EventLoopHold {
@@ -101,7 +101,7 @@ export class EventLoopHold {
   readonly #isCalled: () => boolean
   #isHeld = true
 
-  /** @param isCalled - whether somebody waits for this node: until then the process runs in any case */
+  /** @param isCalled - whether a call waits for this node; the process keeps running while one does */
   constructor (parts: GroupcacheComponents, isCalled: () => boolean) {
     this.#parts = parts as unknown as Parts
     this.#isCalled = isCalled
@@ -127,7 +127,7 @@ export class EventLoopHold {
 
   readonly #onConnection = ({ detail }: CustomEvent<Connection>): void => { for (const handle of handlesOf(detail)) handle.unref?.() }
 
-  /** Nothing but this node is left. Sockets are read on while a timer runs. */
+  /** Runs when nothing else keeps the process alive. While a call waits, a timer keeps the event loop running, so that sockets are still read. */
   readonly #onIdle = (): void => { if (this.#isCalled()) setTimeout(() => {}, MOMENT) }
 
   #each (act: (handle: Handle) => void): void {
@@ -141,7 +141,7 @@ export class EventLoopHold {
     for (const handle of handles) if (handle !== undefined) act(handle)
   }
 
-  /** Each heartbeat sets the timer of the next one. */
+  /** Each heartbeat sets a new timer for the next one, so a setter unrefs each new timer. */
   #followHeartbeat (): void {
     const status = this.#parts.pubsub?.status
     if (status === undefined || Object.getOwnPropertyDescriptor(status, 'heartbeatTimeout')?.set !== undefined) return
@@ -158,7 +158,7 @@ export class EventLoopHold {
   }
 }
 
-/** The socket of a connection, and the pings of yamux, whose timer cannot be reached: without them, members still ask each other whether they are there. */
+/** The handles of a connection: its socket, and yamux's pings. Their timer is out of reach, so `unref` stops the pings; members still probe each other. */
 function handlesOf (connection: Connection): Handle[] {
   const { maConn, muxer } = connection as unknown as { maConn?: { socket?: Handle }, muxer?: { activePing?: unknown, keepAlive?: { start: () => void, stop: () => void } } }
   const pings = muxer?.keepAlive

@@ -1,11 +1,11 @@
-// Limits that `multicast-dns` lacks. Its decoder believes a record that claims to be longer than its packet, and goes on at the first byte, up to
-// 196,605 times: one datagram of anybody who reaches the port ends the process. And a timer asks the system for its interfaces, which throws when
+// Limits that `multicast-dns` lacks. Its decoder trusts a record that claims to be longer than its packet, and starts over at the first byte, up to
+// 196,605 times: one datagram from anybody who reaches the port can end the process. And a timer asks the system for its interfaces, which throws when
 // no file descriptor is left.
 //
-// It keeps the process running, too, which is for the node's server to do: a script that calls `unref()` has to end.
+// Its socket also keeps the process running, which only the node's server should do: a script that calls `unref()` has to end.
 //
-// There are no options for that. So what comes to the socket is read by a reader of our own, and a method and a listener are replaced, where they are
-// as they are known to be; where not, they are left alone.
+// The package has no options for that. So this file parses incoming packets itself, and replaces a method and a listener. It leaves
+// these two alone if they are not as expected.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { MAX_PACKET_PARTS } from '../constants.js'
@@ -22,9 +22,9 @@ const MOST_HOPS = 255
 const UPDATE_INTERVAL = 5_000
 
 /**
- * To be called in the tick in which both were made, before anything comes. What goes wrong with a packet, or in who hears of it, is a `warning` of `mdns`.
+ * Call this in the tick in which `mdns` and `socket` were made, before a packet arrives. An error in a packet or in a listener becomes a `warning` event of `mdns`.
  *
- * @param socket - what `mdns` listens at
+ * @param socket - the socket on which `mdns` listens
  */
 export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   socket.removeAllListeners('message')
@@ -37,7 +37,7 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   socket.unref()
   const known = mdns as Partial<KnownMdns>
   const { update } = known
-  // the first one sets a timer for the others
+  // the package's 'listening' listener runs the first update, and sets a timer for the later ones
   const [onListening] = socket.listeners('listening')
   if (typeof update !== 'function' || onListening === undefined) {
     lapsed('multicast-dns', 'a process that has no file descriptor left may end for it')
@@ -54,7 +54,7 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   })
 }
 
-/** The UDP sockets that are made while `work` runs, which keeps them to itself: Node tells of each. */
+/** Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. */
 export function socketsMadeBy (work: () => void): Socket[] {
   const sockets: Socket[] = []
   const onSocket = (message: unknown): void => { sockets.push((message as { socket: Socket }).socket) }
@@ -90,18 +90,18 @@ export type PacketRecord =
 /** RFC 1035 §4.1.1. */
 const HEADER_BYTES = 12
 const IS_RESPONSE = 0x8000
-/** Behind the name of a question: type and class. */
+/** Bytes after the name of a question: type and class. */
 const QUESTION_BYTES = 4
-/** Behind the name of a record: type, class, time to live, and the length of its data. */
+/** Bytes after the name of a record: type, class, time to live, and the length of its data. */
 const RECORD_BYTES = 10
 const LENGTH_AT = 8
 const PTR = 12
 const TXT = 16
-/** From this on a length is none: the name goes on elsewhere in the packet, RFC 1035 §4.1.4. */
+/** A length byte of this value or more is a pointer: the name continues elsewhere in the packet, RFC 1035 §4.1.4. */
 const POINTER = 0xc0
 const POINTER_MASK = 0x3fff
 
-/** @throws RangeError for one that is shorter than it says, or has more than MAX_PACKET_PARTS labels and texts */
+/** @throws RangeError for a packet that is shorter than it says, or has more than MAX_PACKET_PARTS labels and texts */
 export function readPacket (bytes: Buffer): Packet {
   const reader = new PacketReader(bytes)
   const [flags, questions, answers, authorities, additionals] = [2, 4, 6, 8, 10].map(at => bytes.readUInt16BE(at)) as [number, number, number, number, number]
@@ -114,14 +114,14 @@ export function readPacket (bytes: Buffer): Packet {
 class PacketReader {
   readonly #bytes: Buffer
   #at = HEADER_BYTES
-  /** What was read so far, and not what there is: names may lead to the same labels again and again, or in a circle. */
+  /** Counts every read of a label or text, repeats included: names may point to the same labels again and again, or in a circle. */
   #parts = 0
 
   constructor (bytes: Buffer) {
     this.#bytes = bytes
   }
 
-  /** @param count - as the packet says, which may end long before */
+  /** @param count - the number that the header claims; the packet may end long before */
   questions (count: number): Array<{ name: string }> {
     const questions = []
     for (let i = 0; i < count; i++) {
@@ -131,7 +131,7 @@ class PacketReader {
     return questions
   }
 
-  /** @param count - as of {@link questions} */
+  /** @param count - as in {@link questions} */
   records (count: number): PacketRecord[] {
     const records: PacketRecord[] = []
     for (let i = 0; i < count; i++) {
@@ -182,7 +182,7 @@ class PacketReader {
     if (++this.#parts > MAX_PACKET_PARTS) throw new RangeError(`a packet of more than ${MAX_PACKET_PARTS} labels and texts`)
   }
 
-  /** @returns where what was taken begins */
+  /** Skips `bytes` bytes. @returns the offset of the first one */
   #take (bytes: number): number {
     const at = this.#at
     if (at + bytes > this.#bytes.length) throw new RangeError(`a packet of ${this.#bytes.length} bytes with a part that ends at ${at + bytes}`)

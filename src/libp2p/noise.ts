@@ -1,5 +1,5 @@
-// An encrypter as it is, at less cost for many small messages: what is sent leaves in one write, and what is received is
-// taken apart by a decoder of our own.
+// Wraps an encrypter to make many small messages cheaper: each message leaves in one write, and our own decoder
+// splits the received bytes into messages.
 //
 // Noise sends each message as two buffers, its length and itself, and TCP writes each by itself: two system calls here
 // and, as the other end wakes up for two bytes, two reads there. Joined, they are one.
@@ -13,7 +13,7 @@ import type { Introductions } from './introductions.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { NoiseInit } from '@libp2p/noise'
 
-/** Any one message of Noise's. What is more is several, of which large buffers are better left where they are. */
+/** The largest Noise message, with its length. Longer data holds several messages, and is not worth copying. */
 const MAX_JOINED_BYTES = 2 + 65_535
 
 export class LeanEncrypter implements ConnectionEncrypter {
@@ -45,7 +45,7 @@ export class LeanEncrypter implements ConnectionEncrypter {
   }
 }
 
-/** The same connection: libp2p and the encrypter both hold on to it. */
+/** Makes `send` join its buffers. Patches the connection in place, because libp2p and the encrypter both hold a reference to it. */
 function joining (connection: MessageStream): MessageStream {
   const send = connection.send.bind(connection)
   // subarray() of a list copies its parts into one
@@ -53,7 +53,7 @@ function joining (connection: MessageStream): MessageStream {
   return connection
 }
 
-/** @throws StreamStateError when it has closed already: libp2p would put a multiplexer on it that never hears of that. */
+/** Installs our decoder. @throws StreamStateError when the connection has closed already: libp2p would give it a multiplexer that never learns of the close. */
 function quiet (secured: SecuredConnection): SecuredConnection {
   // 1. the end of the handshake and what follows it come at once; 2. that cannot be decrypted
   if (secured.connection.status !== 'open') throw new StreamStateError('the connection closed as its handshake ended')
@@ -63,10 +63,10 @@ function quiet (secured: SecuredConnection): SecuredConnection {
 
 // ---- the decoder ----
 //
-// It finds the messages in what a Noise connection receives: length u16 · message. Noise's own decoder learns that nothing is left from an exception, one
-// for each read, and takes lists apart that have one part. The exceptions alone take 6 % of the time of an owner that answers many small requests.
+// The decoder finds the messages in the bytes that a Noise connection receives: length u16 · message. Noise's own decoder detects the end of its input by an exception, one
+// for each read, and splits lists even if they have one part. The exceptions alone take 6 % of the time of an owner that answers many small requests.
 //
-// There is no option for that. So the decoder of one connection is replaced, where all is as it is known to be; where it is not, nothing is touched.
+// Noise has no option for that. So this code replaces the decoder of each connection, unless Noise's internals are not as expected.
 
 /** What is relied on of `@libp2p/noise` 17, beside the public interface. */
 interface NoiseStream {
@@ -80,7 +80,7 @@ interface Decoder { decode: (data: Received) => Iterable<Uint8Array> }
 
 type Received = Uint8Array | Iterable<Uint8Array>
 
-/** @returns whether this is a connection that it knows */
+/** @returns whether the connection's internals are as expected, so that the decoder was replaced */
 export function decodeQuietly (connection: MessageStream): boolean {
   const noise = connection as Partial<NoiseStream>
   if (!isKnown(noise)) {
@@ -99,7 +99,7 @@ function isKnown (connection: Partial<NoiseStream>): connection is NoiseStream {
 }
 
 export class NoiseMessages implements Decoder {
-  /** Nothing is left of what has come: the next byte begins a message. Not a getter, so that who looks needs no call. */
+  /** True if no partial message is buffered, so the next byte begins a message. A field, not a getter, to save readers a call. */
   isBetween = true
   /** The first byte of a length whose second one has not come. */
   #highByte: number | undefined
@@ -135,7 +135,7 @@ export class NoiseMessages implements Decoder {
         this.#partial = Buffer.allocUnsafeSlow(length)
         this.#filled = 0
       } else {
-        // an empty one says nothing
+        // skips empty messages
         if (length > 0) messages.push(bytes.subarray(at, end))
         at = end
       }
@@ -155,11 +155,11 @@ export class NoiseMessages implements Decoder {
   }
 }
 
-// What Noise computes with.
+// ---- the cryptography that Noise uses ----
 
 /**
  * Options for every `noise()`. From 1,200 bytes on, Noise encrypts a message with the cipher of `node:crypto`. Bun and Node in FIPS mode
- * lack that cipher: the first large message would end the connection. There its WebAssembly encrypts messages of any size.
+ * lack that cipher: the first large message would end the connection. In these runtimes, Noise's WebAssembly cipher encrypts messages of any size.
  */
 export function noiseInit (ciphers: readonly string[] = getCiphers()): NoiseInit {
   const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = ciphers.includes('chacha20-poly1305') ? defaultCrypto : asCrypto

@@ -1,9 +1,9 @@
-// libp2p tells of a public address that it listens on only when a node outside has confirmed that it can be reached there. Members do not do that for each
-// other: on hosts with public addresses they would tell each other of loopback alone. There is no option for that; all that is used here is public.
+// libp2p announces a public listen address only after another node has confirmed that it is reachable. Members do not confirm addresses for each
+// other, so on hosts with public addresses they would announce only loopback. libp2p has no option for that; this file uses only public interfaces.
 
 import type { GroupcacheComponents } from '../interface/groupcache.js'
 
-/** Has libp2p tell of public listen addresses, too. */
+/** Makes libp2p announce public listen addresses, too. */
 export function tellPublicAddresses (addressManager: GroupcacheComponents['addressManager']): void {
   const getAddresses = addressManager.getAddresses.bind(addressManager)
   addressManager.getAddresses = () => {

@@ -1,10 +1,10 @@
-// What need not wait takes a short way. A message passes four layers between a stream and its socket: Yamux, Noise, TCP, and Node's own. Each has lists and
-// queues, and tells the next one by an event; for a small request that takes longer than all that is done with it. While nothing waits in any of
-// these, a message can go through all of them in one step, in frames that any peer reads, and with the same outcome for each layer.
-// The short way also knows when nobody reads the encrypted bytes any more, and releases them. Small frames of other streams leave together, see SmallFrames.
+// The "short way" is a fast path between a stream and its socket. A message normally passes four layers: Yamux, Noise, TCP, and Node's own. Each has lists and
+// queues, and notifies the next one by an event; for a small request that takes longer than handling the request. While no layer has anything
+// queued, the short way takes a message through all of them in one step. It writes the usual frames, and leaves each layer in the same state as the usual way.
+// It also knows when the encrypted bytes are no longer needed, and releases them. Small frames of other streams leave together, see SmallFrames.
 //
-// There is no option for that. So this replaces a method of our streams, and some of their connections, where all is as it is known to be. In any other
-// case, and wherever something waits, is paused, or ends, the usual way is taken.
+// libp2p has no option for that. So this file replaces a method of our streams, and some methods of their connections, if their internals are as expected.
+// Otherwise, and whenever a layer has data queued, is paused, or is closing, messages take the usual way.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { afterPromises, rightAfter } from '../clock.js'
@@ -16,7 +16,7 @@ import type { Socket } from 'node:net'
 
 type BytesOrList = Uint8Array | Uint8ArrayList
 
-/** What is relied on of `@libp2p/utils` 7: all layers are such. */
+/** The private parts of `@libp2p/utils` 7 that this file relies on. Every layer has them. */
 interface Layer {
   writeStatus: string
   readStatus: string
@@ -31,20 +31,20 @@ interface Layer {
   listenerCount: (type: string) => number
 }
 
-/** Of `@libp2p/tcp` 11. */
+/** The same for `@libp2p/tcp` 11. */
 interface Tcp extends Layer { socket: Pick<Socket, 'writableLength' | 'listenerCount'> & { write: (bytes: Uint8Array) => boolean } }
 
-/** Of `@libp2p/noise` 17. */
+/** The same for `@libp2p/noise` 17. */
 interface Noise extends Layer {
   stream: Layer
   handshake: { encrypt: (plain: BytesOrList) => BytesOrList }
-  /** Noise's own brings lists, and has no `isBetween`; see noise.ts for ours. */
+  /** Noise's own decoder returns lists, and has no `isBetween`; see noise.ts for ours. */
   decoder: { decode: (data: Uint8Array) => Iterable<BytesOrList>, isBetween?: boolean }
   decrypt: (message: BytesOrList) => Uint8ArrayList
   metrics?: { encryptedPackets: { increment: () => void } } | undefined
 }
 
-/** Of `@libp2p/yamux` 8. */
+/** The same for `@libp2p/yamux` 8. */
 interface StreamLayer extends Layer {
   streamId: number
   state: number
@@ -64,27 +64,27 @@ interface Muxer {
   send: (frame: BytesOrList) => boolean
   onData: (data: BytesOrList) => void
   abort: (err: Error) => void
-  /** Makes one that either end opens. */
+  /** Creates a stream, whichever end opens it. */
   _newStream: (...args: unknown[]) => StreamLayer
 }
 
-/** Of a data frame without flags: 0 · 0 · 0 · 0 · stream u32 · length u32. */
+/** Header of a Yamux data frame without flags: 0 · 0 · 0 · 0 · stream u32 · length u32. */
 const HEADER_BYTES = 12
 const ESTABLISHED = 3
-/** Of a frame that is one message of Noise, with its header and the tag of 16 bytes. */
+/** Largest payload of a frame that fits into one Noise message, together with its header and the tag of 16 bytes. */
 const MAX_FRAME_BYTES = 65_535 - 16 - HEADER_BYTES
-/** From here on Noise encrypts part by part, and a copy that joins them first would be one too many. */
+/** From this size on, Noise encrypts a list part by part, so joining the parts first would be a needless copy. */
 const MIN_PARTS_BYTES = 1_100
 
-/** Of a dependency that has changed inside. */
+/** Text for the warning that a dependency's internals have changed. */
 const EFFECT = 'small requests cost up to a third more'
 
-/** What is said of a message, as far as our listeners look. */
+/** The part of a 'message' event that our listeners read. */
 export interface StreamMessage { readonly data: BytesOrList }
 
-/** By stream: of connections on which there is a short way. */
+/** The short way of each stream's connection, if it has one. */
 const ways = new WeakMap<object, ShortWay>()
-/** By stream: who hears its messages, and needs no event for that. */
+/** The listener of each stream, which the short way calls directly, without an event. */
 const listeners = new WeakMap<object, (message: StreamMessage) => void>()
 
 /** @returns whether messages on this connection may take the short way: only over TCP, with Noise and Yamux */
@@ -101,12 +101,12 @@ export function shortenWay (connection: Connection): boolean {
   return new ShortWay(muxer, tcp as Tcp).open()
 }
 
-/** Where traffic is counted, each layer is to see it. Metrics listen beside Noise, or put a method of their own in the place of one. */
+/** Whether metrics count this connection's traffic; then the data must pass each layer. Metrics add a listener beside Noise's, or replace a method. */
 function isCounted (tcp: Partial<Tcp>): boolean {
   return Object.hasOwn(tcp, 'dispatchEvent') || (typeof tcp.listenerCount === 'function' && tcp.listenerCount('message') > 1)
 }
 
-/** Has what is sent on this stream take the short way where it can. To be called when its protocol is chosen. */
+/** Makes a stream send by the short way where it can. Call this when its protocol is chosen. */
 export function sendShortly (stream: Stream): void {
   const way = ways.get(stream)
   const known = stream as unknown as StreamLayer
@@ -124,7 +124,7 @@ export function hasCopiedAll (stream: Stream): boolean {
   return ways.get(stream)?.hasCopiedAll(stream as unknown as StreamLayer) === true
 }
 
-/** As `addEventListener('message')`, for a stream that has no other such listener. What comes the short way is told without an event. */
+/** As `addEventListener('message')`, for a stream that has no other such listener. The short way calls the listener directly, without an event. */
 export function listenShortly (stream: Stream, listener: (message: StreamMessage) => void): void {
   const traffic = trafficOf(stream)
   const hear = traffic === undefined
@@ -168,7 +168,7 @@ class ShortWay {
   readonly #noise: Noise
   readonly #tcp: Tcp
   readonly #small: SmallFrames
-  /** All streams are as they are known to be. */
+  /** False once a stream had unexpected internals; the short way is off then. */
   #isOpen = true
 
   constructor (muxer: Muxer, tcp: Tcp) {
@@ -225,7 +225,7 @@ class ShortWay {
 
   /** @returns whether the socket has room for more; undefined = nothing was done: this has to take the usual way */
   #sendFrame (stream: StreamLayer, data: BytesOrList): boolean | undefined {
-    // an earlier frame of this stream may be among them
+    // the waiting small frames go first: an earlier frame of this stream may be among them
     this.#small.flush()
     const length = data.byteLength
     if (!this.#isOpen || length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
@@ -235,7 +235,7 @@ class ShortWay {
     noise.metrics?.encryptedPackets.increment()
     stream.sendWindowCapacity -= length
     if (tcp.socket.write(bytes)) {
-      // the system has all of it
+      // the bytes can be released if the operating system has taken all of them
       if (length >= MIN_RELEASED_BYTES && tcp.socket.writableLength === 0) release(bytes)
       return true
     }
@@ -249,7 +249,7 @@ class ShortWay {
     return this.#isOpen && isWritable(stream) && isWritable(this.#noise)
   }
 
-  /** A data frame of Yamux in a message of Noise, with its length. */
+  /** Builds a Yamux data frame, encrypts it as one Noise message, and prefixes the length. */
   #sealed (streamId: number, data: BytesOrList): Uint8Array {
     const { byteLength } = data
     const isJoined = byteLength < MIN_PARTS_BYTES
@@ -272,17 +272,17 @@ class ShortWay {
 
   #receive (bytes: Uint8Array): void {
     const noise = this.#noise
-    // our decoder copies the beginning of a message. Another one may keep it as it is, and so may whoever else listens to the socket
+    // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another listener on the socket
     const isOurs = noise.decoder.isBetween !== undefined
     let isSpent = isOurs && bytes.length >= MIN_RELEASED_BYTES && this.#tcp.socket.listenerCount('data') === 1
     try {
       for (const message of isOneMessage(bytes, noise) ? [bytes.subarray(2)] : noise.decoder.decode(bytes)) {
         const plain = noise.decrypt(message).subarray()
-        // a short message is decrypted where it lies
+        // a short message is decrypted in place, so its bytes are still in use
         if (isSpent && plain.buffer === bytes.buffer) isSpent = false
         // our decoder has made a buffer for a message that came in several reads
         if (isOurs && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
-        // the one before may have ended the connection, or had it pause
+        // the previous message may have ended or paused the connection
         if (isReadable(noise)) this.#takeFrames(plain)
         else noise.onData(plain)
       }
@@ -292,7 +292,7 @@ class ShortWay {
     }
   }
 
-  /** What Yamux does for all that comes: a failure ends the connection. */
+  /** Processes decrypted frames. A failure ends the connection, as it does in Yamux. */
   #takeFrames (bytes: Uint8Array): void {
     const muxer = this.#muxer
     try {
@@ -312,14 +312,14 @@ class ShortWay {
       const [id, length] = [u32(bytes, at + 4), u32(bytes, at + 8)]
       const end = at + HEADER_BYTES + length
       const stream = end > bytes.length ? undefined : streams.find(each => each.streamId === id)
-      // Yamux says what is wrong with it
+      // leaves this frame to Yamux, which buffers it or reports the error
       if (stream === undefined || stream.recvWindowCapacity < length) break
       stream.recvWindowCapacity -= length
       const data = bytes.subarray(at + HEADER_BYTES, end)
       const listener = isReadable(stream) ? listeners.get(stream) : undefined
       if (listener === undefined || length === 0) stream.onData(data)
       else listener({ data })
-      // there is nothing to tell before: see saveWindowUpdates()
+      // no update is due until half of the window is used: see saveWindowUpdates()
       if (stream.recvWindowCapacity <= stream.recvWindow / 2) stream.sendWindowUpdate()
       at = end
     }
@@ -327,7 +327,7 @@ class ShortWay {
   }
 }
 
-/** Of a frame that waits for others, and of all that wait. */
+/** Most bytes that SmallFrames holds back, in one frame or in all together. */
 const MAX_SMALL_BYTES = 8 * 1024
 /** The byte of a header that has its flags, and FIN and RST in it. */
 const FLAGS_AT = 3
@@ -361,7 +361,7 @@ class SmallFrames {
     join(frame, copy, 0)
     this.#waiting.push(copy)
     this.#bytes += copy.length
-    // whoever has closed a stream may end the process next
+    // a frame that closes a stream leaves at once, because the caller may end the process next
     return ((copy[FLAGS_AT] as number) & ENDING) === 0 || this.flush()
   }
 

@@ -1,18 +1,18 @@
-// Where the network between two hosts loses large packets, small ones have to do. Node has no option for the size of packets. But what is written while
-// nothing waits leaves at once, in a packet of its own. So what is long is written piece by piece.
+// If the network between two hosts loses large packets, this file sends small ones. Node has no option for the size of packets, but a write to an idle
+// socket leaves at once, in a packet of its own. So long data is written piece by piece.
 //
-// There is no option for that in libp2p either. So this replaces a method of a connection's socket, where there is one.
+// libp2p has no option for that either. So this file replaces `write` of a connection's socket, if the connection has one.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
 
-/** Of a packet, without what is around it: IPv6 lets no network have a smaller one than 1,280 bytes. */
+/** Payload bytes of a packet, without headers. IPv6 requires every network to carry packets of 1,280 bytes. */
 const PIECE_BYTES = 1_000
-/** Milliseconds between two of them: 200 KB a second. A first burst of ten may be under way at a time, so this does from one continent to another. */
+/** Milliseconds between two pieces: 200 KB a second. TCP allows ten packets in flight at first, so this pace also works between continents. */
 const PAUSE = 5
 
-/** Of each socket that sends small packets, what waits for its turn. */
+/** The bytes that wait to be written, for each socket that sends small packets. */
 const queues = new WeakMap<Socket, Uint8ArrayList>()
 
 /** Bytes that wait on a connection because it sends small packets. */
@@ -25,7 +25,7 @@ function socketOf (connection: Connection): Socket | undefined {
   return (connection as unknown as { maConn?: { socket?: Socket } }).maConn?.socket
 }
 
-/** Has a connection send small packets alone while `isNeeded`. */
+/** Makes a connection send only small packets while `isNeeded` returns true. */
 export function sendSmall (connection: Connection, isNeeded: () => boolean): void {
   const socket = socketOf(connection)
   if (socket === undefined || queues.has(socket)) return

@@ -1,5 +1,5 @@
-// Metrics that count traffic put methods of their own in the place of a connection's and a stream's, and then nothing takes the short way any more: a get between members costs twice
-// as much. So of our connections and streams for requests the traffic is counted here, and told once a second to a stand-in for each that the metrics watch.
+// To count traffic, metrics replace methods of connections and streams. That disables the short way (short-cut.ts), and a get between members costs twice
+// as much. So this file counts the traffic of our connections and request streams, and reports it once a second to stand-ins that the metrics watch instead.
 
 import { systemClock } from '../clock.js'
 import type { Metrics, MultiaddrConnection, Stream } from '@libp2p/interface'
@@ -12,7 +12,7 @@ export interface Traffic { sent: number, received: number }
 
 type Socket = { readonly bytesWritten: number, readonly bytesRead: number } | undefined
 
-/** Takes the place of a connection or a stream before metrics, which count what it sends, and the messages that it tells of. */
+/** Metrics get this instead of a connection or a stream. They count its `send` calls and its 'message' events. */
 class StandIn extends EventTarget {
   readonly protocol: string
   readonly #told: Traffic = { sent: 0, received: 0 }
@@ -26,7 +26,7 @@ class StandIn extends EventTarget {
     return true
   }
 
-  /** @param traffic - all there has been */
+  /** @param traffic - the totals so far */
   tell ({ sent, received }: Readonly<Traffic>): void {
     const told = this.#told
     if (sent > told.sent) this.send({ byteLength: sent - told.sent })
@@ -35,15 +35,15 @@ class StandIn extends EventTarget {
   }
 }
 
-/** Streams whose traffic is counted by whoever uses them. */
+/** Counters of the streams whose traffic our own code counts. */
 const counted = new WeakMap<object, Traffic>()
 
-/** What is counted of a stream; undefined = nobody wants to know, or the metrics see it for themselves. */
+/** The counters of a stream; undefined = there are no metrics, or they watch the stream directly. */
 export function trafficOf (stream: Stream): Traffic | undefined {
   return counted.get(stream)
 }
 
-/** Metrics that leave our connections and streams as they are. @param isOurs - whether this package counts the traffic of a stream of a protocol */
+/** Wraps a metrics factory so that the metrics do not patch our connections and streams. @param isOurs - whether this package counts the traffic of a stream of a protocol */
 export function meteredApart<C> (make: (components: C) => Metrics, isOurs: (protocol: string) => boolean): (components: C) => Metrics {
   return components => apart(make(components), isOurs)
 }
@@ -81,7 +81,7 @@ function apart (metrics: Metrics, isOurs: (protocol: string) => boolean): Metric
   })
 }
 
-/** Tells of all there are, while there are any. */
+/** Reports the traffic of all open connections and streams once a second. Its timer stops when none is left. */
 class Meters {
   readonly #tellers = new Set<() => void>()
 

@@ -1,10 +1,10 @@
-// Limits that libp2p's connections lack below our streams. Yamux collects a frame of whatever length is announced before it
-// looks whether its stream may send so much; it answers as many pings, and resets as many streams, as there are; what waits for one
-// that does not read is queued without end; and a stream may bring megabytes before it is known what it is for. And one mistake:
+// Adds limits that libp2p's connections lack below our streams. Yamux buffers a frame of any announced length before it
+// checks the stream's window; it answers any number of pings, and resets any number of streams; it queues data without limit for a peer
+// that does not read; and a stream may bring megabytes before its protocol is chosen. This file also fixes one bug:
 // a stream that is opened just when its connection closes throws where nobody can catch it, which ends the process.
 //
-// There are no options for that. So this sets and replaces properties of one connection's objects, where all is as it is known
-// to be; where it is not, another muxer for example, nothing is touched, and all works as before.
+// libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their internals are as
+// expected. Otherwise, with another muxer for example, it touches nothing.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_CONNECTION_BYTES } from '../constants.js'
@@ -24,18 +24,18 @@ interface KnownConnection {
     streamOptions?: { maxStreamWindowSize?: number } | undefined
     send: (bytes: Uint8Array | object) => boolean
     onData: (data: Uint8Array) => void
-    /** Of these a frame may have thousands. */
+    /** One Noise message can cause thousands of calls of these two. */
     handlePing: (header: object) => void
     incomingStream: (id: number) => void
-    /** Makes one that either end opens. */
+    /** Creates a stream, whichever end opens it. */
     _newStream: (...args: unknown[]) => Stream
     streams: Stream[]
-    /** What has come of a frame that is not whole. */
+    /** Holds the received bytes of an incomplete frame. */
     decoder: { buffer: { byteLength: number, subarray: (start: number, end: number) => Uint8Array } }
   }
 }
 
-/** Aborts by itself when more waits to be written. */
+/** A connection that aborts itself when more than `maxWriteBufferLength` bytes wait to be written. */
 interface BufferedWriter { maxWriteBufferLength?: number, socket?: { destroy?: () => void } }
 
 const HEADER_BYTES = 12
@@ -43,19 +43,19 @@ const LENGTH_AT = 8
 const TYPE_AT = 1
 const DATA = 0
 const WINDOW_UPDATE = 1
-/** Yamux's own: what a stream may have under way at the most, and a frame with it. */
+/** Yamux's default for the most bytes in flight on a stream, and so for the longest frame. */
 const USUAL_WINDOW = 16 * 1024 * 1024
 
 export interface Limits extends NegotiationLimits {
-  /** It has opened just now. Of an older one the streams are past their beginning, and left alone. */
+  /** The connection has just opened. The existing streams of an older connection are past their negotiation, and are left alone. */
   isNew: boolean
-  /** The peer wants something. @throws ProtocolViolationError when it has had too much of it */
+  /** Charges the peer for a ping or a new stream. @throws ProtocolViolationError when the peer has exceeded its allowance */
   spend: (kind: 'muxerPings' | 'muxerStreams') => void
-  /** It has gone beyond a limit; its stream or connection has ended. */
+  /** Called when the peer has exceeded a limit, which ends its stream or connection. */
   onExcess: (err: ProtocolViolationError) => void
 }
 
-/** @returns whether this is a connection that it knows */
+/** @returns whether the connection's internals are as expected, so that the limits apply */
 export function limitConnection (connection: Connection, { isNew, spend, isHandled, onExcess }: Limits): boolean {
   const known = connection as unknown as Partial<KnownConnection>
   if (!isKnown(known)) {
@@ -66,7 +66,7 @@ export function limitConnection (connection: Connection, { isNew, spend, isHandl
   connection.addEventListener('close', ({ error }) => {
     if (error?.name === 'StreamBufferError') onExcess(new ProtocolViolationError('it does not read what it asked for'))
   }, { once: true })
-  // one that its peer has ended stays until that one has read all, and a node that stops waits for it
+  // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait for it
   connection.addEventListener('close', () => { known.maConn?.socket?.destroy?.() }, { once: true })
   limitFrames(known.muxer, onExcess)
   limitCalls(known.muxer, spend)
@@ -98,7 +98,7 @@ function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolV
   }
 }
 
-/** What is thrown ends the connection. */
+/** Charges the peer for each ping and each new stream. If `spend` throws, the connection ends. */
 function limitCalls (muxer: KnownConnection['muxer'], spend: Limits['spend']): void {
   const handlePing = muxer.handlePing.bind(muxer)
   muxer.handlePing = header => {
@@ -112,7 +112,7 @@ function limitCalls (muxer: KnownConnection['muxer'], spend: Limits['spend']): v
   }
 }
 
-/** What is said about the window of a stream does not matter any more when the connection has closed. */
+/** Ignores the error of sending a window update on a closed connection, where the update no longer matters. */
 function forgiveUpdates (muxer: KnownConnection['muxer']): void {
   const send = muxer.send.bind(muxer)
   muxer.send = bytes => {
@@ -134,7 +134,7 @@ function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: 
     saveWindowUpdates(stream)
     return stream
   }
-  // libp2p has begun with these, and has read nothing yet
+  // libp2p has created these streams already, but has not read from them yet
   if (isNew) for (const stream of muxer.streams) limitNegotiation(stream, limits)
 }
 
@@ -148,12 +148,12 @@ function isKnown (connection: Partial<KnownConnection>): connection is KnownConn
 
 /** What is relied on of `@libp2p/yamux` 8, beside the public interface. */
 interface YamuxStream {
-  /** 0 = what it sends next is to open it, at the other end as well. */
+  /** 0 = the stream's next frame opens it at the other end. */
   state: number
   /** Bytes that the other end may have under way in all, and those of them that it may still send. */
   recvWindow: number
   recvWindowCapacity: number
-  /** Gives it the whole window again, unless that would be nothing new. */
+  /** Gives the other end the whole window again, unless that would change nothing. */
   sendWindowUpdate: () => void
 }
 
@@ -161,10 +161,10 @@ const INIT = 0
 const saving = new WeakSet<Stream>()
 
 /**
- * Yamux tells the other end about every frame that was read, in a frame of its own: written, encrypted and read like any other, it is half of what a node
- * with small requests does. Now it tells when half of the window is used up, as Go's implementation does.
+ * Yamux sends a window update for every frame that it reads. Each update is encrypted, written and read like any other frame, which is half the work of a node
+ * with small requests. With this patch, Yamux sends an update only when half of the window is used up, as Go's implementation does.
  *
- * @returns whether this is a stream that it knows
+ * @returns whether the stream's internals are as expected, so that the patch applies
  */
 export function saveWindowUpdates (stream: Stream): boolean {
   const yamux = stream as Partial<YamuxStream>
@@ -185,7 +185,7 @@ function isKnownStream (stream: Partial<YamuxStream>): stream is YamuxStream {
   return typeof stream.state === 'number' && typeof stream.sendWindowUpdate === 'function' && typeof stream.recvWindow === 'number' && typeof stream.recvWindowCapacity === 'number'
 }
 
-/** Ends a connection at once, whatever has become of it. Below a multiplexer that was put on a connection just as it closed there is nothing left to say goodbye on: it throws, and has ended all the same. */
+/** Aborts a connection in any state. If the connection closed just as it got its multiplexer, `abort` cannot send its goodbye and throws, but the connection has ended anyway. */
 export function hangUp (connection: Connection, reason: Error): void {
   try {
     connection.abort(reason)
@@ -194,12 +194,12 @@ export function hangUp (connection: Connection, reason: Error): void {
   }
 }
 
-// What arrives is put together in lists of parts: by Yamux, by gossipsub, and by whoever reads messages of a length that is told first. Such a
-// list takes off each part for itself, and moves all others each time. Of a message that comes a byte at a time that is the square of its
-// length: 60,000 bytes are a standstill of 2.5 seconds, 4 MiB would be hours.
+// Yamux, gossipsub, and readers of length-prefixed messages collect incoming data in a Uint8ArrayList. That
+// list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the cost is
+// quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
 //
-// There is no option for that. So this replaces a method of all lists of this process, where they are as they are known to be. It does what it
-// did, and where they are not, all works as before.
+// The package has no option for that. So this code replaces `consume` for all lists of this process by a faster method with the same
+// result, unless the lists' internals are not as expected.
 
 /** What is relied on of `uint8arraylist` 3, beside the public interface. */
 interface KnownList {
@@ -208,12 +208,12 @@ interface KnownList {
   consume: (bytes: number) => void
 }
 
-/** To take off so many one by one costs no more than to look how many there are. */
+/** Up to this many parts, removing them one by one costs no more than counting them. */
 const FEW = 64
 
 let isDone = false
 
-/** Has lists take off many parts at once. To be called before anything arrives. */
+/** Makes lists remove many parts in one step. Call this before any data arrives. */
 export function consumeAtOnce (): void {
   const lists = Uint8ArrayList.prototype as unknown as KnownList
   if (isDone) return
@@ -234,7 +234,7 @@ export function consumeAtOnce (): void {
   }
 }
 
-/** How many of the first parts are taken off as a whole. */
+/** How many leading parts the first `bytes` bytes cover completely. */
 function wholeParts (parts: readonly Uint8Array[], bytes: number): number {
   let left = bytes
   return parts.findIndex(part => (left -= part.length) < 0)

@@ -1,15 +1,15 @@
-// The last day, in 16 bytes a minute. A member notes its own, and takes in the day of one that leaves: so the charts of a page go on through a deploy. Whoever
-// serves a page adds up those of all members.
+// Stores the rates of the last day, in 16 bytes a minute. A member records its own rates, and adds those of a member that leaves, so the charts of the live page survive a deploy. The member that
+// serves the page adds up the days of all members.
 
 import { NOTHING } from './rates.js'
 import type { Rates } from './rates.js'
 
 const MINUTES = 24 * 60
-/** Of each minute, in this order. */
+/** The numbers stored for each minute, in this order. */
 const COLUMNS = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
 const ROW = 2 * COLUMNS.length
 const MAX_DAY_BYTES = MINUTES * ROW
-/** A number takes two bytes: 0 = not known, 1 = none, then so many steps for each doubling, from the smallest number on that counts. */
+/** Each number is a two-byte code: 0 = not known, 1 = zero; higher codes are logarithmic, with STEPS codes for each doubling from SMALLEST on. */
 const STEPS = 1_000
 const SMALLEST = 0.001
 
@@ -22,20 +22,20 @@ export class Day {
     this.bytes = Buffer.concat([this.bytes.subarray(Math.max(0, this.bytes.length + ROW - MAX_DAY_BYTES)), written([rates])])
   }
 
-  /** Takes in the day of a member that leaves: what it did is told by this one from now on. */
+  /** Adds the day of a member that leaves; this member reports both from now on. */
   take (other: Uint8Array): void {
     this.bytes = written(sumOf([this.bytes, other.subarray(-MAX_DAY_BYTES)]))
   }
 }
 
-/** The days of several members as one, up to now; undefined = not known. */
+/** Adds up the days of several members, aligned at the latest minute. undefined = that minute is not known. */
 export function sumOf (days: readonly Uint8Array[]): Array<Rates | undefined> {
   const all = days.map(read)
   const length = Math.max(0, ...all.map(({ length }) => length))
   return Array.from({ length }, (_, i) => all.flatMap(day => day[day.length - length + i] ?? []).reduce<Rates | undefined>((sum, rates) => sum === undefined ? rates : together(sum, rates), undefined))
 }
 
-/** Of how long callers waited at both, only about the half of them is known, and the longer time for 99 of 100. */
+/** Adds up two members' rates. Percentiles cannot be added, so the median is their mean weighted by gets, and p99 is the larger one. */
 function together (a: Rates, b: Rates): Rates {
   const gets = a.gets + b.gets
   return {

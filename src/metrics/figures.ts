@@ -1,5 +1,5 @@
-// What this node tells of itself to members whose page somebody looks at: what its groups count anyway, and, while somebody asks, which keys are asked for
-// most and how late the event loop is. The counts of the last ten minutes are noted every ten seconds, for a page that is opened when something has happened.
+// Collects the figures that this node reports to the live page: the counters of its groups and, only while somebody watches, the most requested keys
+// and the delay of the event loop. It notes the counters every ten seconds and keeps ten minutes of them, for a page that is opened after an incident.
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../constants.js'
 import { Usage } from '../group/usage.js'
@@ -14,21 +14,21 @@ import type { Figures, FiguresQuestion, GroupFigures, GroupHoldings, PastFigures
 
 const SECOND = 1_000
 const HALF_A_MINUTE = 30 * SECOND
-/** Milliseconds by which a timer is late where the process stood still. */
+/** A timer that is this many milliseconds late means that the process stood still. */
 const STANDSTILL = SECOND
-/** Milliseconds between two notes, and how many there are: one more than intervals. */
+/** Milliseconds between two notes of the counters, and how many notes are kept: one more than there are intervals. */
 const NOTE_INTERVAL = 10 * SECOND
 const MAX_NOTES = 61
 const NOTES_A_MINUTE = 6
-/** Nobody looks any more when no question has come for so long. */
+/** This node stops watching keys and the event loop when no page has asked for this long. */
 const WATCHED_FOR = 5 * SECOND
-/** Between two looks at how late the event loop is, and how many make the figure. */
+/** Milliseconds between two samples of the event loop's delay, and how many samples the reported maximum covers. */
 const TICK = 100
 const TICKS = 10
-/** Those with most gets and bytes are told of. */
+/** Most groups that are reported; those with the most gets, then bytes, come first. */
 const MAX_GROUPS = 100
 const MAX_HOTTEST = 20
-/** Groups whose memory is looked at. */
+/** Most groups whose memory use is reported in detail, the largest first. */
 const MAX_HOLDING = 20
 
 const RUNTIME = 'Bun' in globalThis ? `Bun ${process.versions.bun}` : 'Deno' in globalThis ? `Deno ${process.versions.deno}` : `Node.js ${process.versions.node}`
@@ -36,23 +36,23 @@ const RUNTIME = 'Bun' in globalThis ? `Bun ${process.versions.bun}` : 'Deno' in 
 export interface NodeFiguresInit {
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   memory: NodeMemory
-  /** How many this node sees. */
+  /** How many members this node sees. */
   members: () => number
   clock: Clock
-  /** Told every few seconds what each group does. */
+  /** Called every few seconds with the figures of each group. */
   onGroups?: (groups: readonly GroupFigures[]) => void
 }
 
 type FiguresNote = Omit<PastFigures, 'ago'> & { readonly at: number }
 
 export class NodeFigures {
-  /** What groups notice of gets. */
+  /** Groups record here which keys are asked for, and how long callers wait. */
   readonly usage = new Usage()
   readonly events: MemberEvents
   /** Where this member's side door listens. */
   door = ''
   readonly #recent = new WeakMap<CacheGroup<unknown>, Recent>()
-  /** Slow gets, as they were counted at the last moments; the oldest first. */
+  /** The total of slow gets at each recent call of #look, the oldest first. */
   readonly #slow: number[] = []
   #looking: Timer | undefined
   /** When the next tick is due. */
@@ -113,7 +113,7 @@ export class NodeFigures {
     }
   }
 
-  /** By name. */
+  /** The figures of each group, by name. */
   groups (): Record<string, GroupFigures> {
     return Object.fromEntries(this.#groups().map(group => [group.name, group]))
   }
@@ -137,13 +137,13 @@ export class NodeFigures {
     return recent
   }
 
-  /** A process that stood still must not take that for an outage of others. @param due - when this was to be called */
+  /** Tells the groups if this process stood still, so that they do not mistake the pause for an outage of their loaders. @param due - when the timer should have fired */
   #beat (due: number): void {
     if (this.#init.clock.now() - due < STANDSTILL) return
     for (const group of this.#init.groups.values()) group.resumed()
   }
 
-  /** Notes what half a minute is counted from. */
+  /** Notes the counters every RECENT_INTERVAL, as baselines for the figures of the last half minute. */
   #look (): void {
     const { clock, groups, onGroups } = this.#init
     onGroups?.(this.#groups())
@@ -185,7 +185,7 @@ export class NodeFigures {
     this.day.add(minute.done())
   }
 
-  /** Ends by itself. */
+  /** Samples the event loop's delay and the hottest keys, until no page has asked for WATCHED_FOR. */
   #watch (): void {
     const { clock } = this.#init
     const due = this.#due = clock.now() + TICK
@@ -205,7 +205,7 @@ export class NodeFigures {
     }, TICK)
   }
 
-  /** The last known where the system refuses to tell: it needs a file descriptor for that. */
+  /** Resident memory, or its last known value if reading fails: reading needs a free file descriptor. */
   #residentBytes (): number {
     try {
       this.#rss = process.memoryUsage.rss()
@@ -214,7 +214,7 @@ export class NodeFigures {
   }
 }
 
-/** Of the processor, in milliseconds. */
+/** CPU time that this process has used, in milliseconds. */
 function usedTime (): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1_000

@@ -1,7 +1,7 @@
 // Remembers which members came, left and died, as this one saw it, and who is still missing. Members tell each other, so that also the page of a member that
 // has just started says what happened before.
 //
-// A dead member is missing until another one has its place on the ring, or a new one. A newcomer of weight 0 may be waiting for a place (see cluster/succession.ts), or be a
+// A dead member is missing until another member takes its place on the ring, or a new place. A newcomer of weight 0 may be waiting for a place (see cluster/succession.ts), or be a
 // script that only asks. Only time tells which, so each one that comes after a death stands in for the dead member for a while.
 
 import type { Clock } from '../clock.js'
@@ -9,7 +9,7 @@ import type { MemberEvent } from '../wire/figures.js'
 
 const MAX_EVENTS = 60
 const MAX_MISSING = 100
-/** Who is found within so many milliseconds of this member's own start was there before, as long as nobody has gone. */
+/** Members found within this many milliseconds of this member's start are not recorded as joining, unless an event was recorded before: they were there already. */
 const FINDING = 10_000
 /** Milliseconds after which a newcomer has a place, unless it only asks. */
 const PLACED_WITHIN = 90_000
@@ -55,7 +55,7 @@ export class MemberEvents {
     this.#places.clear()
   }
 
-  /** @returns whom a member replaces that came */
+  /** Records an event. @returns the dead member that a joining member replaces, if any */
   note (kind: MemberEvent['kind'], { name, id, weight = 1 }: { name: string, id: string, weight?: number }): Replaced | undefined {
     const at = this.#clock.now()
     const place = this.#places.get(id)?.place ?? name
@@ -76,10 +76,10 @@ export class MemberEvents {
   }
 
   /**
-   * To be told of each member when the ring has changed.
+   * Call this for each member when the ring has changed.
    *
    * @param place - its name on the ring: its id where it has no name, or the id of a member whose heir it is; undefined = it has weight 0
-   * @returns whom it replaces
+   * @returns the dead member that it replaces, if any
    */
   onRing (id: string, place: string | undefined, isSelf = false): Replaced | undefined {
     const newcomer = this.#newcomers.get(id)
@@ -108,7 +108,7 @@ export class MemberEvents {
     if (this.#dead.size > MAX_MISSING && oldest !== undefined) this.#dead.delete(oldest)
   }
 
-  /** Whom a new member replaces. A member with keys replaces any dead member; a member that only asks replaces only another such member. */
+  /** Picks the dead member that a new member replaces. A member with keys replaces any dead member; a member that only asks replaces only another such member. */
   #firstDead (hasKeys: boolean): Dead | undefined {
     const all = [...this.#dead.values()]
     return all.find(({ hadKeys }) => hadKeys === hasKeys) ?? (hasKeys ? all[0] : undefined)
@@ -121,7 +121,7 @@ export class MemberEvents {
     return { name: dead.name, ago: this.#clock.now() - dead.at }
   }
 
-  /** The dead for whom no newcomer stands in. */
+  /** The dead members for which no newcomer stands in. */
   #missing (): Dead[] {
     const now = this.#clock.now()
     const waiting = [...this.#newcomers.values()].filter(({ at, hasPlace }) => !hasPlace && now - at < PLACED_WITHIN)

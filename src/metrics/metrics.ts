@@ -2,7 +2,7 @@
 //
 // - `_total` is a counter, in seconds or bytes where its name says so; what has no suffix is calculated when it is read.
 // - Labels are few and known: a group's name, a result, a state. Never a key, a peer or an address.
-// - Getting a value costs nothing more: what groups count anyway is read when metrics are read.
+// - A get costs nothing extra: the groups' own counters are read only when the metrics are read.
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../constants.js'
 import { noting, tellPrometheus } from './prometheus.js'
@@ -18,9 +18,9 @@ export interface NodeMetricsInit {
   metrics: Metrics
   cluster: string
   stats: () => GroupcacheStats
-  /** What groups tell beyond their statistics. */
+  /** Figures of the groups that `stats` lacks. */
   figures: () => Readonly<Record<string, Pick<GroupFigures, 'maxBytes' | 'loadedAgain' | 'failedGets'>>>
-  /** What all groups together may take. */
+  /** Bytes that all groups together may take. */
   maxBytes: () => number
   members: () => readonly Member[]
   /** Members that died, and are not back. */
@@ -31,7 +31,7 @@ export interface NodeMetricsInit {
   weight: number
 }
 
-/** What a group's statistics count up, by the name of the statistic. */
+/** Name and help text of the counter for each statistic of a group. */
 const COUNTERS = {
   gets: ['groupcache_gets_total', 'Gets of this node\'s callers.'],
   mainHits: ['groupcache_main_hits_total', 'Gets answered by the main cache, old values that are being renewed included.'],
@@ -50,13 +50,13 @@ const COUNTERS = {
   evictions: ['groupcache_evictions_total', 'Entries dropped to keep within the limits.']
 } as const satisfies Partial<Record<keyof GroupStats, readonly [string, string]>>
 
-/** And what else they count. */
+/** Counters that come from a group's figures instead of its statistics. */
 const MORE_COUNTERS = {
   failedGets: ['groupcache_failed_gets_total', 'Callers of this node who got an error in place of a value.'],
   loadedAgain: ['groupcache_loaded_again_total', 'Loads of values that had been dropped for room while they were fresh.']
 } as const satisfies Partial<Record<keyof GroupFigures, readonly [string, string]>>
 
-/** And what they say of this moment. */
+/** Gauges: the statistics that describe a group's present state. */
 const GAUGES = {
   items: ['groupcache_main_items', 'Values in the main cache.'],
   bytes: ['groupcache_main_bytes', 'Bytes of the main cache, keys and bookkeeping included.'],
@@ -66,7 +66,7 @@ const GAUGES = {
   secondBytes: ['groupcache_second_bytes', 'Bytes of second copies, keys and bookkeeping included.']
 } as const satisfies Partial<Record<keyof GroupStats, readonly [string, string]>>
 
-/** What {@link Observer} is told of requests. */
+/** The kinds of requests that are reported to {@link Observer}. */
 const REQUESTS = ['get', 'moved', 'look', ...new Set(Object.values(messages).flatMap(each => typeof each === 'object' && 'name' in each ? [each.name] : []))]
 /** Seconds. */
 const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
@@ -88,7 +88,7 @@ export class NodeMetrics implements Observer {
   constructor ({ metrics: registry, cluster, stats: all, figures, maxBytes, members, missing, share, weight }: NodeMetricsInit) {
     const helps = new Map<string, string>()
     const metrics = noting(registry, helps)
-    // those by which side doors talk to each other are no caches
+    // leaves out the groups by which side doors talk to each other, which are not caches
     const stats = (): GroupcacheStats => {
       const { groups, ...rest } = all()
       return { ...rest, groups: Object.fromEntries(Object.entries(groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name))) }
@@ -126,7 +126,7 @@ export class NodeMetrics implements Observer {
     this.#requestErrors = metrics.registerCounterGroup('groupcache_rpc_errors_total', { label: 'request', help: 'Requests to other members that failed, or were not answered.' })
     this.#memberEvents = metrics.registerCounterGroup('groupcache_member_events_total', { label: 'event', help: 'Members that joined, left or failed, and changes of the ring.' })
     this.#handedOver = metrics.registerCounterGroup('groupcache_hand_over_keys_total', { label: 'step', help: 'Keys offered to their new owners, and those that these took.' })
-    // a rate misses the event with which a counter begins
+    // starts the counters at 0, because a rate misses the event that creates a counter
     this.#requestErrors.increment(Object.fromEntries(REQUESTS.map(name => [name, 0])))
     this.#memberEvents.increment({ join: 0, leave: 0, fail: 0, ring_change: 0 })
     results.increment({ main: 0, stale: 0, hot: 0, joined: 0, peer: 0, load: 0, miss: 0 })
@@ -140,7 +140,7 @@ export class NodeMetrics implements Observer {
     (isOwner ? this.#ownerLoads : this.#standInLoads).observe({ [outcome]: ms / 1_000 })
   }
 
-  /** A caller waited for a value. @param times - how many others it stands for */
+  /** A caller waited for a value. @param times - how many waits this sample stands for */
   waited (ms: number, times: number): void {
     for (let i = 0; i < times; i++) this.#waits.observe(ms / 1_000)
   }
@@ -160,13 +160,13 @@ export class NodeMetrics implements Observer {
 
   handOver ({ offered, taken, isDone }: HandOverProgress): void {
     this.#handedOver.increment({ offered: this.#increments.of('offered', offered), taken: this.#increments.of('taken', taken) })
-    // the next one counts from nothing
+    // the next hand-over counts from 0
     if (isDone) this.#increments.forget('offered', 'taken')
   }
 
-  /** Of a calculated counter, some implementations take the sum and others what was added: so none is calculated. */
+  /** Increments the counters by hand. Calculated counters would not do: some implementations expect the total from them, and others the increase. */
   #count (counters: ReadonlyArray<{ statistic: keyof typeof COUNTERS, counter: CounterGroup }>, results: CounterGroup, groups: GroupcacheStats['groups']): void {
-    // one that is no more has nothing; under its name another one may begin
+    // resets the totals of a closed group, because a new group may take its name
     for (const name of this.#ofGroups.keys()) if (!Object.hasOwn(groups, name)) this.#ofGroups.set(name, new Increments())
     for (const name of Object.keys(groups)) if (!this.#ofGroups.has(name)) this.#ofGroups.set(name, new Increments())
     const added = (name: string, what: string, sum: number): number => (this.#ofGroups.get(name) as Increments).of(what, sum)
@@ -174,7 +174,7 @@ export class NodeMetrics implements Observer {
     for (const [name, group] of Object.entries(groups)) results.increment(mapValues(resultsOf(group), (sum, result) => added(name, result, sum)))
   }
 
-  /** After {@link NodeMetrics.#count}, which knows the groups. */
+  /** Call this after {@link NodeMetrics.#count}, which registers new groups. */
   #countMore (counters: ReadonlyArray<{ figure: keyof typeof MORE_COUNTERS, counter: CounterGroup }>, groups: ReturnType<NodeMetricsInit['figures']>): void {
     for (const { figure, counter } of counters) counter.increment(mapValues(groups, (group, name) => this.#ofGroups.get(name)?.of(figure, group[figure]) ?? 0))
   }
@@ -183,7 +183,7 @@ export class NodeMetrics implements Observer {
 /** Each worker of node:cluster sees the same members: they are not to be added up. */
 const AGGREGATORS = { groupcache_members: 'max', groupcache_missing_members: 'max', groupcache_version_info: 'max', groupcache_cluster_info: 'max' } as const
 
-/** libp2p's interface has no way to say it, but its implementation for Prometheus holds a histogram of prom-client, which has. */
+/** Starts a histogram's series at 0. libp2p's interface cannot do that, but its Prometheus implementation holds a histogram of prom-client, which can. */
 function startAtZero (group: HistogramGroup, label: string, values: readonly string[]): void {
   const { histogram } = group as { histogram?: Partial<Pick<PrometheusHistogram, 'zero'>> }
   for (const value of values) histogram?.zero?.({ [label]: value })
@@ -203,7 +203,7 @@ function mapValues<A, B> (record: Record<string, A>, map: (value: A, name: strin
   return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value, name)]))
 }
 
-// What was added to a sum since it was looked at last.
+// Turns running totals into their increase since the last read.
 
 class Increments {
   readonly #last = new Map<string, number>()

@@ -1,5 +1,5 @@
-// Says in one line what somebody who is called at night has to know: who died, came back or left, which loader fails, which group has too little memory, and
-// who cannot be reached from here (cluster/network-warnings.ts). As a warning of Node, unless the application hands in a log of its own. A quiet day has a handful of lines.
+// Logs, one line each, what an operator on call has to know: who died, came back or left, which loader fails, which group has too little memory, and
+// who cannot be reached from here (cluster/network-warnings.ts). Each line is a warning of Node, unless the application passes its own log. A quiet day has a handful of lines.
 
 import { isLoopback } from '../libp2p/ip-ranges.js'
 import { hostAndPort } from '../peer/addresses.js'
@@ -12,7 +12,7 @@ import type { Member } from '../interface/group.js'
 import type { GroupcacheLog } from '../interface/groupcache.js'
 import type { GroupFigures, MemberEvent } from '../wire/figures.js'
 
-/** Milliseconds for which a group has to be well again before it is said. */
+/** Milliseconds for which a group must be healthy before its recovery is logged. */
 const CALM = 30_000
 const MiB = 1024 ** 2
 
@@ -26,7 +26,7 @@ interface OperatorLogInit {
 
 interface LoggedTrouble {
   readonly since: number
-  /** When it was in trouble last. */
+  /** When the group was last seen in trouble. */
   seen: number
   readonly errors: number
 }
@@ -54,7 +54,7 @@ export class OperatorLog {
     this.#say('info', 'GROUPCACHE_MEMBER_BACK', before.name === name ? `member ${show(name)} is back after ${ago}: ${count}` : `member ${show(name)} takes the place of ${show(before.name)}, which died ${ago} ago: ${count}`)
   }
 
-  /** To be told every few seconds. */
+  /** Logs troubles of the groups. Call this every few seconds. */
   groups (groups: ReadonlyArray<GroupFigures & Partial<RecentlyServed>>): void {
     const now = this.#init.clock.now()
     for (const group of groups) {
@@ -64,10 +64,10 @@ export class OperatorLog {
     for (const troubles of [this.#failing, this.#small]) for (const name of troubles.keys()) if (!groups.some(group => group.name === name)) troubles.delete(name)
   }
 
-  /** What other parts of this node warn of. */
+  /** Logs a warning for another part of this node. */
   readonly warn = (message: string, { code }: { code: string }): void => { this.#emit('warn', code, message) }
 
-  /** What callers are answered has changed: said also where the log is off, as a warning of Node. */
+  /** Logs a change in the answers that callers get. If the log is off, emits a warning of Node instead. */
   tell (level: 'info' | 'warn', code: string, message: string): void {
     if (this.#init.log === false) this.#emitByNode(level, code, message)
     else this.#emit(level, code, message)

@@ -1,10 +1,10 @@
-// What libp2p's interface of metrics has no way to say, but prom-client has, which its implementation for Prometheus uses: help texts with spaces, and how the
-// gauges of several workers of node:cluster become one. Other implementations are left as they are.
+// Sets two things directly in prom-client, which libp2p's Prometheus metrics use, because libp2p's interface cannot express them: help texts with spaces, and how the
+// gauges of several workers of node:cluster are combined. Other implementations are left as they are.
 
 import type { Metrics } from '@libp2p/interface'
 import type { Metric, Registry } from 'prom-client'
 
-/** The same metrics, which note the help text of each one that is registered. */
+/** Wraps `metrics` so that it records the help text of each registered metric in `helps`. */
 export function noting (metrics: Metrics, helps: Map<string, string>): Metrics {
   return new Proxy(metrics, {
     get (target, property) {

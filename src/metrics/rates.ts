@@ -1,9 +1,9 @@
-// How many gets, hits and loads there were a second between two moments, of which sums are known, and how long callers waited. Of one member, or of several together.
+// Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one member, or for several together.
 
 import { Waits } from '../group/usage.js'
 import type { Figures, WaitCounts } from '../wire/figures.js'
 
-/** Of all members together, a second. */
+/** Rates per second, of all members together. */
 export interface Rates {
   gets: number
   /** Answered from the memory of the process that asked. */
@@ -14,14 +14,14 @@ export interface Rates {
   peerErrors: number
   /** Bytes. */
   cached: number
-  /** Milliseconds for which half of the callers waited; 0 = it was in their process's memory; null = nobody asked. */
+  /** Median wait of callers in milliseconds; 0 = the value was in their process's memory; null = nobody asked. */
   median: number | null
-  /** And 99 of 100. */
+  /** The 99th percentile of the same wait. */
   p99: number | null
 }
 
 const NAMES = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors'] as const
-/** While nobody asks. */
+/** The rates of a time without gets. */
 export const NOTHING: Rates = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0, cached: 0, median: null, p99: null }
 
 export type Totals = Record<typeof NAMES[number], number>
@@ -38,13 +38,13 @@ export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   return total
 }
 
-/** What happened between two moments, of which sums are known. */
+/** Adds up members' rates, each computed from the member's totals at two moments. */
 export class Sum {
   readonly rates = { ...NOTHING }
   readonly #waits: number[] = []
   isEmpty = true
 
-  /** @param seconds - between the two */
+  /** @param seconds - the time from `from` to `to` */
   add (from: Totals & { waits: WaitCounts }, to: Totals & { waits: WaitCounts, cached: number }, seconds: number): void {
     this.isEmpty = false
     for (const name of NAMES) this.rates[name] += Math.max(0, to[name] - from[name]) / seconds

@@ -5,7 +5,7 @@ import type { GroupFigures, RecentCounts } from '../wire/figures.js'
 /** Milliseconds between two notes, and how many there are: half a minute, and what has passed since the last one. */
 export const RECENT_INTERVAL = 2_000
 const NOTES = 15
-/** Values that were dropped for room and loaded again in the last seconds, and their part of the gets: if they are more, half a minute is not waited for. */
+/** Thresholds for evicted values that were loaded again in the last seconds: a count, and a share of the gets. When both are reached, that rate is extrapolated to half a minute. */
 const AGAIN = { least: 50, part: 0.2 }
 
 type Counts = Pick<GroupFigures, 'gets' | 'loads' | 'failedGets' | 'evictions' | 'loadedAgain'> & Partial<Pick<GroupFigures, 'serverGets'>>
@@ -29,7 +29,7 @@ export class Recent {
     if (this.#notes.length > NOTES) this.#notes.shift()
   }
 
-  /** What failed counts no more than it does in the last seconds, for after an outage it is over; what is loaded again counts as it does then where it is much. */
+  /** The counts of the last half minute. Failures are capped at the rate of the last seconds, so that they drop as soon as an outage ends. Reloads are raised to that rate when it is high. */
   until (now: number, counts: Counts): RecentCounts & RecentlyServed {
     const before = this.#notes[0] as CountsNote
     const since = (name: keyof Counts): number => Math.max(0, (counts[name] ?? 0) - before[name])

@@ -1,33 +1,33 @@
-// When a group is in trouble: the rules by which the page, `groupcache check` and the log judge. They look at what callers get, and at half a minute, so that
-// one bad record, one slow second or a cache that is simply full is no trouble.
+// The rules by which the page, `groupcache check` and the log decide that a group is in trouble. They look at what callers got over half a minute, so that
+// one bad record, one slow second or a cache that is simply full does not count as trouble.
 
 import type { GroupFigures } from '../wire/figures.js'
 
-/** Of one member, or the sums of several. */
+/** The figures of one member, or the sums of several. */
 export type GroupFacts = Pick<GroupFigures, 'recentGets' | 'recentFailed' | 'recentAgain' | 'failedAgo' | 'failedKeys' | 'running' | 'unanswered' | 'missed'> & {
-  /** Members that these are the figures of. */
+  /** How many members these figures cover. */
   readonly members: number
 }
 
 /** 'outage': no load brings a value any more. 'hanging': none comes to an end. 'failing': some fail, and callers notice. */
 type LoaderTrouble = 'outage' | 'hanging' | 'failing'
 
-/** Keys that fail, or are waited for, in an outage. */
+/** Least number of keys that must fail, or be waited for, in an outage. */
 const OUTAGE_KEYS = 5
-/** Values that did not come. By chance none comes for as long once in some hundred thousand times; each member may have missed one or two. */
+/** Least number of expected values that must fail to arrive in an outage. Such a gap happens by chance once in some hundred thousand times; each member may miss one or two anyway. */
 const MISSED = { least: 12, perMember: 2 }
-/** So many may be the beginning of an outage: then it is not said yet that some fail, but for no longer than this. */
+/** This many missed values may be the start of an outage, so 'failing' is not reported yet, for at most `ms`. */
 const UNCLEAR = { least: 3, ms: 4_000 }
-/** Part of the gets. What has begun is over only when it is half as much. */
+/** Share and number of the gets that must fail for 'failing'. The trouble ends only below half that share. */
 const FAILING = { part: 0.01, least: 5 }
-/** Milliseconds without an answer: less is a slow moment. */
+/** Milliseconds without a value before loads count as hanging; less is just a slow moment. */
 const HANGS_AFTER = 3_000
-/** Milliseconds after the last failure. */
+/** Milliseconds after its last failure for which a loader still counts as failing. */
 const FAILS_NO_MORE = 8_000
 const LOADED_AGAIN = { part: 0.1, least: 30 }
 const OVER = 0.5
 
-/** @param was - it was in trouble a moment ago */
+/** @param was - the group was in trouble a moment ago */
 export function loaderTrouble ({ members, recentGets, recentFailed, failedAgo, failedKeys, running, unanswered, missed }: GroupFacts, was = false): LoaderTrouble | undefined {
   const byChance = MISSED.perMember * members
   const isMissed = missed >= MISSED.least + byChance
