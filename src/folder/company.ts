@@ -1,4 +1,4 @@
-// The other members that a process has had to do with, as far as they decide whether its values may be kept: a member that was lost, or that has another folder, can remove
+// Tracks the other members that a process has met, as far as they decide whether its values may be kept: a member that was lost, or that has another folder, can remove
 // a value without a trace in this folder.
 
 import { MAX_MEMBERS } from '../constants.js'
@@ -10,7 +10,7 @@ import type { Storage } from './sealed-file.js'
 
 export interface CompanyInit {
   storage: Pick<Storage, 'append' | 'remove'>
-  /** Asks the host of a process whether that is dead. Never rejects. */
+  /** Asks the host of a process whether the process is dead. Never rejects. */
   isDead: (id: string) => Promise<boolean>
   clock: Clock
 }
@@ -23,13 +23,13 @@ const STRANGERS = 'strangers'
 
 export class Company {
   readonly #init: CompanyInit
-  /** Members that were lost, and may live: what they removed since is known to nobody here. */
+  /** Members that were lost, and may still live: nobody here knows what they have removed since. */
   readonly #apart = new Set<string>()
-  /** All that were lost, and when; at most MAX_MEMBERS. */
+  /** All members that were lost, and when; at most MAX_MEMBERS. */
   readonly #lost = new Map<string, number>()
   /** The lives of members that this process has met, by {@link nameOfLife}; at most MAX_MEMBERS. */
   readonly #met = new Map<string, true>()
-  /** A member that does not share the folder. When nobody runs here, it may come, remove something, and go. */
+  /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
   #stranger: string | undefined
   #fearsStrangers = false
 
@@ -43,7 +43,7 @@ export class Company {
     this.#met.clear()
   }
 
-  /** @param names - of all that earlier processes have left in the folder */
+  /** Notes whether an earlier process has met a stranger. @param names - everything in the folder */
   find (names: readonly string[]): void {
     this.#fearsStrangers = names.includes(STRANGERS)
   }
@@ -53,7 +53,7 @@ export class Company {
     return this.#fearsStrangers
   }
 
-  /** Members that may remove a value of which no later process hears. */
+  /** Members that may remove a value without any later process hearing of it. */
   get unsure (): string[] {
     return [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
   }
@@ -73,14 +73,14 @@ export class Company {
     this.#lost.delete(id)
   }
 
-  /** A member was given up. Its host is asked now: what lives on apart, and dies later, may have removed something. */
+  /** Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have removed something. */
   async lose (id: string): Promise<void> {
     this.#apart.add(id)
     putLast(this.#lost, id, this.#init.clock.now(), MAX_MEMBERS)
     if (await this.#init.isDead(id)) this.#apart.delete(id)
   }
 
-  /** A member has come. Whoever shares the folder has left a mark before it joins. @param lives - of all that have marks now @returns whether it is the first member that does not share the folder */
+  /** Notes that a member has joined. A member that shares the folder has left a mark before that. @param lives - all lives in the folder now @returns whether it is the first member that does not share the folder */
   async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
     let life: Life | undefined
     let isFirst: boolean
@@ -95,7 +95,7 @@ export class Company {
     return life === undefined && isFirst
   }
 
-  /** This process has lived for so long that it would have met a member with another folder. */
+  /** Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long enough to have met any. */
   async settle (): Promise<void> {
     if (!this.#fearsStrangers || this.#stranger !== undefined) return
     await this.#init.storage.remove(STRANGERS)

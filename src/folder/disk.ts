@@ -41,7 +41,7 @@ export function diskStorage (folder: string): Storage {
       })
     },
     async isOrphaned (mark) {
-      // its process may have just stopped in order, or be another user's
+      // the read may fail: the mark's process may have just stopped in order, or belong to another user
       const text = await readFile(join(folder, mark), 'utf8').catch(() => '')
       const [, pid, space] = /^process ([1-9]\d{0,8}) of (.+)\n$/.exec(text) ?? []
       return space === await pidSpace() && !isRunning(Number(pid))

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { diskStorage } from './disk.js'
 import { isLeft } from './kept-values.js'
 
-/** Each cluster has one of its own in the folder. */
+/** Matches the subfolder that each cluster has in the folder. */
 const OF_CLUSTER = /^[0-9a-f]{16}$/
-/** An empty volume may have these. */
+/** Matches the names that even an empty volume may have. */
 const OF_SYSTEM = /^(?:\.|lost\+found$)/
 
-/** Deletes what processes have left that stopped. The marks of those that run stay: without them others would trust what is older. @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster */
+/** Deletes what stopped processes have left. The marks of running processes stay: without them, others would trust older values. @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster */
 export async function forgetLeft (folder: string): Promise<number | undefined> {
   const names = (await readdir(folder)).filter(name => !OF_SYSTEM.test(name))
   const clusters = names.filter(name => OF_CLUSTER.test(name))

@@ -1,5 +1,5 @@
-// Values that outlive a stop of everything. A process that stops leaves in a folder what it could hand to nobody, and the next ones take up what is theirs.
-// To them it is a former owner that speaks only once: lives.ts decides whether anything may have been removed since that nobody remembers.
+// Values that outlive a stop of everything. A process that stops writes its values to a folder, and later processes take up those of their own keys.
+// They treat it as a former owner that cannot be asked again: lives.ts decides whether a removal may have happened since that nobody remembers.
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../clock.js'
@@ -15,11 +15,11 @@ import type { CompanyInit } from './company.js'
 import type { EndedLife, Life, Moment, Testament } from './lives.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 
-/** A group, as far as its values are kept. */
+/** The part of a group that is needed to write its values to the folder. */
 export interface KeptGroup {
   readonly format: string
   readonly memory: {
-    /** Keys of fresh values that no other member has taken, the one used last first. */
+    /** Keys of all fresh values in main, most recently used first. Values that a stopping member has handed over are among them. */
     left (): Iterable<{ key: string }>
     toSend (key: string): SentValue | undefined
   }
@@ -35,9 +35,9 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   others: () => readonly string[]
   /** Whether this process has looked for other members wherever it can. */
   hasLooked: () => boolean
-  /** Hears from a member what was removed in so many milliseconds. @returns false = it does not know all of it */
+  /** Asks a member what was removed in the last `elapsed` milliseconds. @returns false = it does not know all of it */
   hear: (id: string, elapsed: number) => Promise<boolean>
-  /** This process has values that are so many milliseconds old: members that it meets later have to tell what they removed since. */
+  /** Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to tell what they removed since. */
   holdSince: (elapsed: number) => void
   /** What this process has heard of removals. */
   removals: () => Pick<Testament, 'removals' | 'removedAgo' | 'completeFor'>
@@ -45,29 +45,29 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
-  /** Takes values of a group in, as from a former owner; right after {@link mayTake}. They have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group can read none of them */
+  /** Stores values of a group, as from a former owner; to be called right after {@link mayTake}. The values have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group can read none of them */
   take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => boolean
-  /** By clocks that go on while nobody runs. */
+  /** The present moment, by clocks that go on while no process runs. */
   moment: () => Moment
   clock: Clock
   warn: (message: string) => void
 }
 
-/** What may be served again, and of whom. */
+/** The ended processes whose values may be served again, and the removals that exclude some of those values. */
 interface Inheritance {
   readonly lives: readonly EndedLife[]
   readonly removed: Removed
 }
 
 const NOTHING: Inheritance = { lives: [], removed: new Removed([]) }
-/** Milliseconds between two looks whether other processes have come. */
+/** Milliseconds between two checks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
 
 export class KeptValues {
   readonly #init: KeptValuesInit
   #began = 0
-  /** When this process began: by {@link Clock.now}, and by clocks that later ones read. */
+  /** When this process began: by {@link Clock.now}, and by clocks that later processes can read. */
   #since = { now: 0, moment: { time: 0, uptime: 0 } }
   /** Undefined = the folder cannot be used. */
   #estate: Promise<Inheritance> | undefined
@@ -97,12 +97,12 @@ export class KeptValues {
       const isCleared = await this.#clearAfterKills(before)
       this.#estate = isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
-      // those that were there before
+      // restore the groups that were created before this call
       for (const group of this.#init.groups.keys()) this.restore(group)
     })
   }
 
-  /** Without a mark, the values of earlier processes have to go: 1. the disk is full; 2. this process removes a value, and ends without a trace; 3. the next one finds the old value. */
+  /** If the mark cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2. this process removes a value, and ends without a trace; 3. the next one finds the old value. */
   async #mark (): Promise<void> {
     try {
       await this.#init.storage.mark(aliveName(this.#life))
@@ -115,10 +115,10 @@ export class KeptValues {
   }
 
   /**
-   * Where processes were killed and no other one runs, nothing in the folder is of use. It goes now: their marks would else keep all later processes from taking
+   * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise their marks would keep all later processes from taking
    * values up, until one has lived for {@link FOLDER_WINDOW}.
    *
-   * @returns whether that is so
+   * @returns whether the folder was in that state
    */
   async #clearAfterKills (lives: readonly Life[]): Promise<boolean> {
     const unended = lives.filter(life => !isEnded(life))
@@ -130,10 +130,10 @@ export class KeptValues {
 
   async #removeKilled (lives: readonly Life[]): Promise<void> {
     const { storage } = this.#init
-    // first: without the mark of a process that was killed, what is older would seem to be sound
+    // the values go first: without the mark of a killed process, older values would seem sound
     await this.#removeOlder()
     for (const life of lives) {
-      // it may have been killed while it wrote
+      // the process may have been killed while it wrote
       await storage.remove(partName(life))
       await storage.remove(aliveName(life))
     }
@@ -150,13 +150,13 @@ export class KeptValues {
     if (await this.#company.meet(id, this.#lives())) this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
   }
 
-  /** Takes up what there is of a group. Hot values come first. Never rejects. */
+  /** Takes up a group's values from the folder, hot ones first. Never rejects. */
   restore (group: string): void {
     const reading: Promise<void> = this.#restore(group).finally(() => { this.#reading.delete(reading) })
     this.#reading.add(reading)
   }
 
-  /** Resolves when all is taken up that was found, or when that takes longer. */
+  /** Resolves when all values that were found are taken up, or after `patience` milliseconds. */
   async restored (patience: number): Promise<void> {
     await within(this.#init.clock, patience, Promise.all(this.#reading), () => {})
   }
@@ -197,12 +197,12 @@ export class KeptValues {
     if (isReadable === false) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
   }
 
-  /** Finds out what may be taken up. Whoever else has left a mark may be about to come, too. Never rejects. */
+  /** Decides which values may be taken up. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a mark: they may be about to join. Never rejects. */
   async #judge (): Promise<Inheritance> {
     const { clock } = this.#init
     const end = clock.now() + FOLDER_PATIENCE
     const testaments = new Map<string, EndedLife>()
-    /** Members that have told what was removed, and since when by {@link Clock.now}. From then on this process hears of removals as all do. */
+    /** Members that have told what was removed, and since when by {@link Clock.now}. This process hears of their later removals like any member. */
     const told = new Map<string, number>()
     let estate = NOTHING
     await this.#orWarn('takes up no values', async () => {
@@ -229,7 +229,7 @@ export class KeptValues {
     return estate
   }
 
-  /** The lives of whose values none can have been removed unnoticed, the last one first; undefined = somebody may still tell more. */
+  /** The lives none of whose values can have been removed unnoticed, the last to end first; undefined = a member may still tell more. */
   async #soundOf (lives: readonly Life[], ended: readonly EndedLife[], told: Map<string, number>): Promise<readonly EndedLife[] | undefined> {
     const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
     if (!hasLooked()) return undefined
@@ -241,7 +241,7 @@ export class KeptValues {
       const unmet = lives.filter(other => other.id === id && !isEnded(other)).flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
       const wanted = Math.max(elapsed, ...unmet.map(since => elapsedSince(since, now)))
       const since = clock.now() - wanted
-      // the clocks of two looks differ a little, and a member tells seconds more than it is asked for
+      // clock readings differ a little between two checks, and a member reports some seconds more than it is asked for
       if ((told.get(id) ?? Infinity) <= since + LOOK) return true
       if (!await hear(id, wanted)) return false
       told.set(id, since)
@@ -267,7 +267,7 @@ export class KeptValues {
     return (await this.#lives()).filter(life => nameOfLife(life) !== nameOfLife(this.#life))
   }
 
-  /** What was there when this process began is of no use any more when all have had the time to take it up: whatever is removed from then on, they know better. */
+  /** Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to take it up. From then on the members know better what was removed. */
   async #clear (): Promise<void> {
     const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
@@ -279,7 +279,7 @@ export class KeptValues {
     })
   }
 
-  /** Removes what was left by processes that ended before this one began. The oldest goes first: later ones say that it is of no use. */
+  /** Deletes the files of processes that ended before this one began. The oldest go first, because the later ones show that they are of no use. */
   async #removeOlder (): Promise<void> {
     for (const path of await this.#older()) await this.#init.storage.remove(path)
   }
@@ -293,10 +293,10 @@ export class KeptValues {
   }
 
   /**
-   * Writes what is left here, the values used last first, and what this process knew. To be called when nothing arrives here any more. Never rejects.
+   * Writes this process's values, most recently used first, and what it knew of members and removals. To be called when nothing arrives here any more. Never rejects.
    *
    * @param others - peer ids of the members that go on living
-   * @param limits - `end` by {@link Clock.now}: what is written by then is kept
+   * @param limits - `end`, by {@link Clock.now}: writing stops then, and the values written so far are kept
    */
   async finish (others: readonly string[], { end, maxBytes }: { end: number, maxBytes: number }): Promise<void> {
     this.#isOver = true
@@ -320,14 +320,14 @@ export class KeptValues {
         await storage.remove(part)
         throw err
       }
-      // not before: without either of the two nobody would know that this process has lived
+      // only after the rename: with neither the mark nor the renamed folder, nobody would know that this process has lived
       await storage.remove(aliveName(this.#life))
-      // what this process has left says that these are of no use, so each may go whatever becomes of the others
+      // this process's files show that the older ones are of no use, so each may be deleted even if deleting another fails
       for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
     })
   }
 
-  /** @returns the groups of which something is there */
+  /** @returns the groups of which values were written */
   async #write (part: string, end: number, maxBytes: number): Promise<string[]> {
     const { storage, keys, groups, clock } = this.#init
     const files = new Map<string, SealedWriter>()
@@ -383,7 +383,7 @@ function * inTurns (groups: ReadonlyMap<string, KeptGroup>): Generator<{ group: 
 const ALIVE = /^(\d+)\.alive\.(\w+)$/
 const ENDED = /^(\d+)-(\d+)\.values\.(\w+)$/
 
-/** Whether a process has left that which has stopped. */
+/** Whether a path names what a stopped process has left. */
 export function isLeft (path: string): boolean {
   return ENDED.test(path)
 }
@@ -400,12 +400,12 @@ function endedName ({ id, began, ended }: Required<Life>): string {
   return `${began}-${ended}.values.${id}`
 }
 
-/** Of a group: its name may hold what no file name may. */
+/** The file name for a group. It is a hash, because a group's name may have characters that a file name may not. */
 function fileOf (group: string): string {
   return createHash('sha256').update(group).digest('hex').slice(0, 32)
 }
 
-/** One for each process, whatever there is of it: an end counts for more than a mark. */
+/** One life for each process that has a path here. If a process has both an end and a mark, the end counts. */
 function livesIn (paths: readonly string[]): Life[] {
   const lives = new Map<string, Life>()
   for (const path of paths) {

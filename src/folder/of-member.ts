@@ -1,4 +1,4 @@
-// What the values in a folder have to do with a member of a cluster: whom it knows, what it has heard of removals, and which keys are its own.
+// Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has heard of, and the keys that it owns.
 
 import { KeptValues } from './kept-values.js'
 import type { SentValue } from '../cache/group-memory.js'
@@ -9,7 +9,7 @@ import type { KeptValuesInit } from './kept-values.js'
 export interface ValuesOfMemberInit extends Pick<KeptValuesInit, 'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'> {
   core: Pick<RingCore, 'view' | 'network' | 'coherence'>
   groups: ReadonlyMap<string, GroupServer>
-  /** Whether it has looked for other members wherever it can. */
+  /** Whether this process has looked for other members wherever it can. */
   hasSearched: () => boolean
   /** Whether a group was only asked for by name, and may still be given its codec. */
   awaitsCodec: (group: string) => boolean
@@ -34,7 +34,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
       const isCurrent = ({ key, tags }: SentValue): boolean => takeOverCheck.remembersAll(group, key, tags, since) && takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
       const server = groups.get(group)
       const taken = values.filter(isCurrent).map(value => server?.takeOver(value, format))
-      // a codec without a format is known by what it can decode
+      // a codec without a format counts as the right one if it can decode a value
       return taken.length === 0 || taken.includes(true) || (format !== '' && format === server?.format) || awaitsCodec(group)
     }
   })

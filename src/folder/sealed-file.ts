@@ -11,25 +11,25 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { MAX_VALUE_BYTES } from '../constants.js'
 import { release } from '../tables/release.js'
 
-/** What opens a file: made of the secret, with the public id by which it is known. */
+/** The key to a file: material derived from the secret, and the secret's public id. */
 export interface FolderKey {
   readonly id: string
   readonly material: Uint8Array
 }
 
-/** Where files are. Paths are relative to the folder of the cluster. */
+/** Access to the files. Paths are relative to the folder of the cluster. */
 export interface Storage {
-  /** What is in the folder itself. */
+  /** The names at the top level of the folder. */
   list (): Promise<string[]>
-  /** Each piece may be written over by the next one: new buffers for a gigabyte would keep the garbage collector busy while gets wait. */
+  /** The next piece may overwrite the previous one: new buffers for a gigabyte would keep the garbage collector busy while gets wait. */
   read (path: string): AsyncIterable<Uint8Array>
   append (path: string, bytes: Uint8Array): Promise<void>
-  /** Makes a file in the folder itself that stands for this process, and is still there after a loss of power. */
+  /** Creates a top-level file that stands for this process, and survives a loss of power. */
   mark (name: string): Promise<void>
   /** Whether the process that made a mark has ended for certain. */
   isOrphaned (mark: string): Promise<boolean>
   rename (from: string, to: string): Promise<void>
-  /** With all that is in it. It need not be there. */
+  /** Deletes a file, or a folder with its contents. The path need not exist. */
   remove (path: string): Promise<void>
 }
 
@@ -41,20 +41,20 @@ class UnusableFileError extends Error {
 const FIRST_LINE = /^groupcache values, format (\d+), secret (\S+), ([0-9a-f]+)$/
 const MAX_FIRST_LINE = 200
 const FORMAT = 1
-/** A file that anybody may read is sealed all the same: so it is noticed when it was cut off. */
+/** The key without a secret. A file that anybody may read is sealed all the same, so that a reader notices if it was cut off. */
 const NO_SECRET: FolderKey = { id: 'none', material: new Uint8Array() }
 const CIPHER = 'aes-256-gcm'
 const TAG_BYTES = 16
-/** Sealed in one go, which takes a tenth of a millisecond. */
+/** Bytes that are sealed in one go, which takes a tenth of a millisecond. */
 const PART_BYTES = 256 * 1024
 const LAST = 2 ** 31
-/** The key of a value, its tags and the rest take less. */
+/** The extra megabyte is enough for a value's key, tags and other fields. */
 const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
-/** Gets wait while so many are taken in: a millisecond or two, by code that V8 has not optimised yet. */
+/** Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised yet. */
 const RECORDS_AT_ONCE = 32
 const packr = new Packr({ useRecords: false, moreTypes: false })
 
-/** What both ends need to seal part after part. */
+/** Seals or opens the parts of one file, in order. */
 class Seal {
   readonly #key: Uint8Array
   #parts = 0
@@ -95,11 +95,11 @@ export class SealedWriter {
   readonly #storage: Storage
   readonly #path: string
   readonly #seal: Seal
-  /** Undefined once it is written. */
+  /** The file's first line; undefined once it is written. */
   #head: Uint8Array | undefined
   #waiting: Uint8Array[] = []
   #bytes = 0
-  /** What was written to the file, with what waits. */
+  /** Bytes of all records added so far, whether written or waiting. */
   size = 0
 
   constructor (storage: Storage, path: string, key: FolderKey = NO_SECRET) {
@@ -110,7 +110,7 @@ export class SealedWriter {
     this.#head = Buffer.from(`groupcache values, format ${FORMAT}, secret ${key.id}, ${salt.toString('hex')}\n`)
   }
 
-  /** Bytes of the record are copied. @returns something to wait for, before more is added */
+  /** Adds a record, and copies its bytes. @returns a promise, if the caller has to wait before it adds more */
   add (record: unknown): Promise<void> | undefined {
     const bytes = packr.pack(record)
     const length = Buffer.alloc(4)
@@ -121,7 +121,7 @@ export class SealedWriter {
     return this.#bytes < PART_BYTES ? undefined : this.#write(false)
   }
 
-  /** Without it the file counts as cut off. */
+  /** Writes the last part. Without it the file counts as cut off. */
   end (): Promise<void> {
     return this.#write(true)
   }
@@ -140,13 +140,13 @@ export class SealedWriter {
   }
 }
 
-/** Reads the records of a file, a few at a time. Bytes in them are gone when the next ones are asked for. @throws UnusableFileError */
+/** Reads the records of a file, a few at a time. Their bytes are valid only until the next records are asked for. @throws UnusableFileError */
 export async function * readSealed (storage: Storage, path: string, keys: readonly FolderKey[]): AsyncGenerator<unknown[]> {
   const bytes = new Incoming(storage.read(path))
   try {
     const seal = openerOf(await bytes.line(), keys)
     const records = new Records()
-    /** Left to V8, the parts of a gigabyte would have it collect all of its heap some thirty times more, while gets wait. */
+    /** Parts to be released by hand. Left to V8, the parts of a gigabyte would cause some thirty more full collections, while gets wait. */
     const parts: Uint8Array[] = []
     for (let isLast = false; !isLast;) {
       const head = Buffer.from(await bytes.take(4)).readUInt32BE()
@@ -174,11 +174,11 @@ function openerOf (line: string, keys: readonly FolderKey[]): Seal {
   return new Seal(key, Buffer.from(salt, 'hex'))
 }
 
-/** Puts records together that lie in several parts. */
+/** Reassembles records that span several parts. */
 class Records {
   #pieces: Uint8Array[] = []
   #bytes = 0
-  /** So many bytes are needed for the next one, its length included. */
+  /** Bytes needed for the next record, including its length. */
   #needed = 4
 
   /** @returns the bytes of the records that are whole now */

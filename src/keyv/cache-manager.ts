@@ -1,25 +1,25 @@
-// cache-manager's `wrap()`, as a store sees it: Keyv 5 tells a store the key, and nothing else.
+// Recognises and steers cache-manager's `wrap()` from within a store, to which Keyv 5 passes only the key.
 
-/** Keyv, the function in which `wrap()` looks for a value, and what runs that once for all callers. A plain look-up comes another way. */
+/** The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs that once for all callers. A plain look-up has another stack. */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
-/** What Keyv makes of a value that has an end ends with it. */
+/** Matches the expiry time, which Keyv puts last in a serialised value. */
 const END = /(?<="expires":)\d+(?=\}$)/
 const MAX_END_LENGTH = 40
 const LONGER = 10
 
 /**
- * Whether `wrap()` looks for a value, and makes it if it is not there.
+ * Whether the current look-up comes from `wrap()`, which will make the value if it is missing.
  *
- * @param get - what Keyv has called, which has not waited for anything yet
- * @returns false as well where a bundler has given functions other names
+ * @param get - the method that Keyv has called; it must not have awaited anything yet
+ * @returns false as well if a bundler has renamed the functions
  */
 export function isForWrap (get: (key: string) => unknown): boolean {
   const { stackTraceLimit } = Error
   const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace')?.value as unknown
   const place: { stack?: unknown } = {}
   Error.stackTraceLimit = FRAMES
-  // names alone: with source maps, a text takes long
+  // ask only for the name: with source maps, formatting a stack trace is slow
   Error.prepareStackTrace = (_place, callers) => callers[FRAMES - 1]?.getFunctionName()
   try {
     Error.captureStackTrace(place, get)
@@ -30,8 +30,8 @@ export function isForWrap (get: (key: string) => unknown): boolean {
 }
 
 /**
- * With `refreshThreshold`, `wrap()` looks at the time that is left, and makes the value anew. In all processes but one it sees ten times as much: they renew
- * the value only if that one does not.
+ * Returns the data with ten times its remaining time. With `refreshThreshold`, `wrap()` renews a value whose time runs short. Only the key's owner sees the true time, so the others renew
+ * the value only if the owner does not.
  */
 export function withMoreTime (data: unknown): unknown {
   const later = (end: number): number => Date.now() + LONGER * (end - Date.now())

@@ -1,4 +1,4 @@
-// What Keyv asks of a store, with a group of the cluster behind it.
+// The store interface of Keyv, backed by a group of the cluster.
 
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
@@ -8,30 +8,30 @@ import { isForWrap, withMoreTime } from './cache-manager.js'
 import type { Claim, Group, GroupOptions } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
-/** Milliseconds that others wait for a value that cache-manager makes: so many, or twice as many as it took before. Whether its function has failed is not known. */
+/** Milliseconds that others wait for a value that cache-manager makes, or LONGER times its last duration if that is more. The store is not told when the function fails. */
 const MAKING = 5_000
 const LONGER = 2
-/** Milliseconds for which nobody waits for a value that was not made. */
+/** Milliseconds for which this process does not wait again for a value that was not made in time. */
 const PAUSE = 60_000
 /** Milliseconds for `wrap()` of this module to make a value. */
 export const MAX_MAKING = 600_000
-/** Keys that this process makes, and of which it knows how long they take. */
+/** The most keys for which this process holds claims, and whose durations it remembers. */
 const MAX_CLAIMS = 1_000
-/** Keys of an iterator that are read at a time. */
+/** How many keys an iterator reads at a time. */
 const PAGE = 100
 const MAX_TAG_LENGTH = 255
-/** Milliseconds. Keyv 5 says how long a value lives, and Keyv 6 when it ends: more than thirty years are a time since 1970. */
+/** Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time since 1970. */
 const EARLIEST_DATE = 1e12
 
 export interface KeyvGroupcacheOptions extends Pick<GroupOptions<unknown>, 'maxBytes' | 'maxValueBytes' | 'hot'> {
-  /** Stores of one name share their values. @default 'keyv' */
+  /** Name of the group. Stores with the same name share their values. @default 'keyv' */
   group?: string | undefined
 }
 
-/** By cache and name: several stores, each with a namespace, are one group. */
+/** The groups, by cache and name: several stores, each with its namespace, share one group. */
 const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
 
-/** Those of all copies of this package. */
+/** All stores of this process, also those of other copies of this package. */
 const stores = ofProcess('keyv instances', () => new WeakSet())
 
 export function isStore (value: unknown): value is KeyvGroupcache {
@@ -45,7 +45,7 @@ interface Making {
   readonly claim: Claim<unknown>
   readonly since: number
   readonly timer?: NodeJS.Timeout
-  /** False until `wrap()` of this module has made the value: what is set before that is somebody else's. Of cache-manager it is not known. */
+  /** False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for cache-manager, which does not tell. */
   isMade?: boolean
 }
 
@@ -65,19 +65,19 @@ export class KeyvGroupcache extends EventEmitter {
   /** Keyv 5 has an iterator only for the stores that it knows by name. */
   readonly opts = { dialect: 'redis' }
   readonly #group: Group<unknown, undefined>
-  /** Of the Keyvs that have this store. */
+  /** The namespaces of the Keyvs that use this store. */
   #namespaces: Array<string | undefined> = []
-  /** A Keyv has taken the store, and is about to say its namespace. */
+  /** A Keyv has taken the store, and is about to set its namespace. */
   #isTaken = false
   readonly #claims = new Map<string, Making>()
-  /** Milliseconds that values took, by key. */
+  /** Milliseconds that making each key's value took last time. */
   readonly #took = new LRUCache<string, number>({ max: MAX_CLAIMS })
-  /** When this process began values that nobody waits for any more. */
+  /** When this process began to make the values whose claims it has given up. */
   readonly #late = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_MAKING })
-  /** Keys whose values were waited for in vain. */
+  /** Keys whose values were not made in time. */
   readonly #inVain = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: PAUSE })
   #isForKeyv6 = false
-  /** `clear()` has said that it empties several namespaces. */
+  /** `clear()` has warned that it empties several namespaces. */
   #isWarned = false
 
   /** @throws DuplicateGroupError when the application has a group of this name */
@@ -90,13 +90,13 @@ export class KeyvGroupcache extends EventEmitter {
     known.set(name, this.#group)
   }
 
-  /** Read by Keyv 6 alone, when it is given the store: then it takes the store as one of its own kind. */
+  /** Only Keyv 6 reads this, when it is given the store. It then treats the store as one written for Keyv 6. */
   get capabilities (): { expires: true } {
     this.#isForKeyv6 = true
     return { expires: true }
   }
 
-  /** What each Keyv does first with its store. */
+  /** Each Keyv first listens for its store's errors, so this shows that another Keyv has taken the store. */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as in EventEmitter
   override on (event: string | symbol, listener: (...args: any[]) => void): this {
     if (event === 'error') this.#isTaken = true
@@ -107,9 +107,9 @@ export class KeyvGroupcache extends EventEmitter {
     return this.#namespaces.at(-1)
   }
 
-  /** Set by Keyv. The keys of a Keyv 6 do not say whose they are: where several share a store, all have the namespace of the last one. */
+  /** Set by Keyv. Keyv 6 does not put its namespace into keys, so several Keyvs 6 that share a store all get the namespace of the last one. */
   set namespace (namespace: string | undefined) {
-    // a Keyv may change its own
+    // a Keyv may change its own namespace
     if (!this.#isTaken && this.#namespaces.length === 1) this.#namespaces = []
     this.#isTaken = false
     if (this.#namespaces.includes(namespace)) return
@@ -133,7 +133,7 @@ export class KeyvGroupcache extends EventEmitter {
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
       const isMade = !isNear && !this.#isForKeyv6 && isForWrap(this.get)
       const found = await this.#group.get(id) ?? (isMade ? await this.#claim(id) : undefined)
-      // the owner is the one to renew it
+      // the key's owner should renew the value, so other members see more time left
       return isMade && !isOwner && found !== undefined ? withMoreTime(found) : found
     })
   }
@@ -141,7 +141,7 @@ export class KeyvGroupcache extends EventEmitter {
   /** @returns nothing when this process is to make the value, or nobody has in time */
   async #claim (id: string): Promise<unknown> {
     const making = this.#claims.get(id)
-    // cache-manager looks for a value again: it has not made it
+    // cache-manager looks for the value again, so its last attempt did not make it
     if (making?.timer !== undefined) this.#giveUp(id)
     this.#late.delete(id)
     if (making?.isMade !== undefined || this.#inVain.has(id) || this.#claims.size >= MAX_CLAIMS) return undefined
@@ -161,7 +161,7 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   /**
-   * For `wrap()` of this module: what its caller makes from now on is kept only if nobody removes or sets the key meanwhile.
+   * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody removes or sets the key meanwhile.
    *
    * @returns nothing when there is a value
    * @internal
@@ -194,7 +194,7 @@ export class KeyvGroupcache extends EventEmitter {
     making.claim.release()
   }
 
-  /** Keyv 5 says nothing of a read that fails. */
+  /** Emits the error of a failed read, because Keyv 5 does not report it. */
   async #telling<T> (read: () => Promise<T>): Promise<T> {
     try {
       return await read()
@@ -208,7 +208,7 @@ export class KeyvGroupcache extends EventEmitter {
     return await this.#telling(() => this.#group.getMany(keys.map(key => this.#id(key))))
   }
 
-  /** @param end - milliseconds that it lives, or the time at which it ends; absent = it has no end */
+  /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
   async set (key: string, value: unknown, end?: number): Promise<boolean> {
     const id = this.#id(key)
     const making = this.#take(id)
@@ -218,7 +218,7 @@ export class KeyvGroupcache extends EventEmitter {
     this.#inVain.delete(id)
     this.#late.delete(id)
     if (since !== undefined) this.#took.set(id, performance.now() - since)
-    // it is not kept where the key was removed meanwhile: it may be made of what was there before
+    // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     if (making !== undefined && making.isMade !== false) await making.claim.set(value, options)
     else await this.#group.set(id, value, options)
     return true
@@ -234,7 +234,7 @@ export class KeyvGroupcache extends EventEmitter {
     return wasThere === true
   }
 
-  /** @returns whether there was a value for one of them; to Keyv 6, for each of them */
+  /** @returns whether any of the keys had a value; for Keyv 6, one answer per key */
   async deleteMany (keys: string[]): Promise<boolean | boolean[]> {
     const wereThere = await this.#delete(keys)
     return this.#isForKeyv6 ? wereThere : wereThere.includes(true)
@@ -255,7 +255,7 @@ export class KeyvGroupcache extends EventEmitter {
     return await Promise.all(keys.map(key => this.has(key)))
   }
 
-  /** Removes the values of the namespace, or all where there is none. Keyvs that share a store do not say which of theirs they mean: it removes those of all of them, and warns. */
+  /** Removes the values of the namespace, or all values if there is no namespace. If Keyvs share the store, it cannot tell which one calls: it clears all their namespaces, and warns. */
   async clear (): Promise<void> {
     if (this.#namespaces.length > 1 && !this.#isWarned) {
       this.#isWarned = true
@@ -281,7 +281,7 @@ export class KeyvGroupcache extends EventEmitter {
     yield * await read()
   }
 
-  /** The cache goes on: it belongs to the application. */
+  /** Releases this store's claims. The cache keeps running: it belongs to the application. */
   async disconnect (): Promise<void> {
     for (const id of this.#claims.keys()) this.#take(id)?.claim.release()
   }
@@ -297,7 +297,7 @@ export class KeyvGroupcache extends EventEmitter {
     return idOf(this.#namespaceOf(key), key)
   }
 
-  /** Keyv 5 puts it before the key. */
+  /** Keyv 5 puts the namespace before the key. */
   #namespaceOf (key: string): string | undefined {
     if (this.#namespaces.length <= 1) return this.namespace
     const [longest] = this.#namespaces.filter(namespace => key.startsWith(`${namespace}:`)).sort((a = '', b = '') => b.length - a.length)
@@ -310,7 +310,7 @@ function idOf (namespace: string | undefined, key: string): string {
   return `${encodeURIComponent(namespace ?? '')}::${key}`
 }
 
-/** For `clear()`. */
+/** The tag of a namespace's values, by which `clear()` removes them. */
 function tagsOf (namespace: string | undefined): string[] {
   if (namespace === undefined || namespace === '') return []
   const tag = encodeURIComponent(namespace)

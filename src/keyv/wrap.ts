@@ -1,4 +1,4 @@
-// What Keyv has not, and cache-manager cannot do: a value is made once for the cluster, however long that takes, and whoever waits for it hears when it fails.
+// A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that takes, and waiting callers notice a failure.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { messageOf, show, warningOf } from '../errors.js'
@@ -16,23 +16,23 @@ export interface Wrapped {
 export interface WrapOptions {
   /** Milliseconds. @default the `ttl` of the Keyv */
   ttl?: number | undefined
-  /** When fewer milliseconds are left, the value is handed out once more, and made anew meanwhile. @default 0 */
+  /** When fewer milliseconds are left, `wrap()` still returns the value, and renews it in the background. @default 0 */
   refreshThreshold?: number | undefined
 }
 
 interface FoundEntry { readonly value: unknown, readonly expires?: number | null | undefined }
 
-/** Callers that come after `until`, of `performance.now()`, do not wait for it: it may hang. */
+/** Callers that come after `until`, by `performance.now()`, do not join this call: it may hang. */
 interface SharedCall { readonly value: Promise<unknown>, readonly until: number }
 
-/** What callers of this process are making, or wait for. */
+/** The values that callers of this process are making or waiting for, by group and name. */
 const making = new WeakMap<object, Map<string, SharedCall>>()
 
 /**
- * The value of a key; where there is none, what `make` returns: it runs in one process of the cluster, and the others wait for it. When it fails, the next
+ * Returns the value of a key, or else the result of `make`. `make` runs in one process of the cluster, and the others wait for it. When it fails, the next
  * process that waits runs its own.
  *
- * @param keyv - whose store is a KeyvGroupcache
+ * @param keyv - a Keyv whose store is a KeyvGroupcache
  * @throws what `make` throws
  */
 export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promise<T>, { ttl, refreshThreshold = 0 }: WrapOptions = {}): Promise<T> {
@@ -41,13 +41,13 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
   const { group } = store
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 
-  /** A cache that cannot be read is an empty one: Keyv tells its listeners why. */
+  /** A failed read counts as a miss: Keyv tells its listeners of the error. */
   const look = async (): Promise<FoundEntry | undefined> => await keyv.getRaw(key).catch(() => undefined) as FoundEntry | undefined
 
-  /** Without a cluster it is made all the same. */
+  /** If the claim fails, the value is made all the same. */
   const begin = async (): Promise<Begun | undefined> => await store.begin(key).catch(() => undefined)
 
-  /** Whether a value is as it was: what was made of the same data is not kept where it was removed meanwhile. */
+  /** Whether the old value is unchanged, or has merely expired. If it was removed meanwhile, the new one may come from the same old data, and is not kept. */
   async function isThere (old?: FoundEntry): Promise<boolean> {
     return old === undefined || Number(old.expires) <= Date.now() || (await look())?.expires === old.expires
   }
@@ -90,7 +90,7 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
 /** Stores that have warned of a failure that nobody listened for. */
 const warned = new WeakSet<object>()
 
-/** Tells the listeners of the Keyv. Without any, Keyv 6 throws, and nobody waits here who could catch that. */
+/** Emits an error to the Keyv's listeners. Without a listener Keyv 6 throws, and no caller waits here to catch that, so this warns once instead. */
 function tell (store: KeyvGroupcache, err: unknown): void {
   try {
     store.emit('error', err)

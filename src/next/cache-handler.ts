@@ -1,4 +1,4 @@
-// Next.js's `cacheHandler`: pages, answers of route handlers, and of fetch. Before it, the parts of Next.js's own types that the handlers use: Next.js is not imported.
+// Next.js's `cacheHandler`, for pages and the answers of route handlers and of fetch. The file begins with the parts of Next.js's types that the handlers use: Next.js is not imported.
 
 import { readFile, stat } from 'node:fs/promises'
 import { join, sep } from 'node:path'
@@ -12,7 +12,7 @@ export type { CacheControl } from './lifetimes.js'
 export interface NextValue {
   readonly kind: string
   readonly headers?: Readonly<Record<string, unknown>> | undefined
-  /** Of a fetch. */
+  /** The lifetime of a fetch's answer, in seconds. */
   readonly revalidate?: number | undefined
 }
 
@@ -34,7 +34,7 @@ export interface GetContext {
 export interface SetContext {
   readonly fetchCache?: boolean | undefined
   readonly cacheControl?: CacheControl | undefined
-  /** In place of `cacheControl` in Next.js 15.0 to 15.2. */
+  /** Next.js 15.0 to 15.2 pass this in place of `cacheControl`. */
   readonly revalidate?: number | false | undefined
 }
 
@@ -55,18 +55,18 @@ export interface UseCacheEntry {
   readonly revalidate: number
 }
 
-/** Of a page, with commas between them. */
+/** The header that lists a page's tags, separated by commas. */
 const TAGS_HEADER = 'x-next-cache-tags'
 const SECOND = 1_000
-/** Seconds. Beyond that an entry has no end, and goes when there is no room. */
+/** Seconds. An entry that lives this long or longer gets no ttl, and stays until it is evicted. */
 const YEAR = 31_536_000
-/** Milliseconds that other processes wait for the first page of a route that is being rendered, and for the first answer of an address: it may fail, and then nothing is set. */
+/** Milliseconds that other processes wait for the first render of a route, and for the first fetch of an address. Short, because Next.js sets nothing if that fails. */
 const RENDERING = 500
 const FETCHING = 150
 
 interface PageEntry extends Stamped, FoundPage {}
 
-/** When the values were made that Next.js has from here: where a page cannot be made anew, Next.js sets the previous one once more. */
+/** The `madeAt` of each value that was handed to Next.js: if renewing a page fails, Next.js sets the previous value once more. */
 const shown = new WeakMap<NextValue, number>()
 
 export interface NextCacheHandler {
@@ -88,7 +88,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const site = current()
       const onDisk = async (): Promise<PageEntry | undefined> => {
         const found = this.#folder === undefined ? undefined : await builtPage(this.#folder, key, context)
-        // a page that was made anew since then may be lost with its process: what is older than it should be is not shown again
+        // a newer version of the page may have been lost with its process, so a built page past its lifetime is not shown again
         return found === undefined || isOver(found, found.cacheControl?.revalidate) ? undefined : { ...found, madeAt: found.lastModified }
       }
       if (site === undefined) return await onDisk() ?? null
@@ -105,7 +105,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const isFresh = !isRevalidated && !isOver(entry, lifetime)
       const isLent = !isFresh && !await entries.mayRenew(id, entry)
       if (isLent) revalidations.lend(tags, entry.madeAt)
-      // to Next.js an entry is fresh while another process makes it anew. And before 15.3 it gives a page a second where this process has not rendered it
+      // an entry that another caller renews must look fresh to Next.js. So must a fresh page: before 15.3, Next.js assumes a lifetime of one second for pages that this process has not rendered
       const isNew = isLent || (isFresh && !isFetch)
       const answer = isNew ? { ...entry, lastModified: Date.now() } : isRevalidated ? asOld(entry, lifetime) : entry
       if (!isFetch && this.#folder !== undefined && answer.cacheControl !== undefined) tellLifetime(this.#folder, key, answer.cacheControl)
@@ -126,17 +126,17 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       await current()?.revalidations.revalidate(typeof tags === 'string' ? [tags] : tags, durations)
     }
 
-    /** Nothing is kept for a request. */
+    /** The handler keeps nothing per request. */
     resetRequestCache (): void {}
 
-    /** What was fetched is good for every build. */
+    /** The id of a page includes its build. The answer of a fetch is valid for every build. */
     async #id (key: string, isFetch: boolean): Promise<string> {
       return isFetch || this.#folder === undefined ? `fetch ${key}` : `page ${await buildId(this.#folder)} ${key}`
     }
   }
 }
 
-/** Pages in one folder, or of one route, take about as long, and so do answers. Since Next.js 16.5 a page's key has its route before `/$/`. */
+/** Pages of one folder or route take about equally long, and so do fetches of one folder. Since Next.js 16.5 a page's key has its route before `/$/`. */
 function folderOf (path: string): string {
   const [route = '', isOfRoute] = path.split('/$/')
   return isOfRoute === undefined ? path.slice(0, path.lastIndexOf('/')) : route
@@ -148,25 +148,25 @@ function tagsOf ({ value }: Pick<FoundPage, 'value'>, { kind, tags = [], softTag
   return typeof header === 'string' ? header.split(',') : []
 }
 
-/** @param seconds - `false` = it has no end */
+/** @param seconds - the entry's lifetime; `false` = for ever */
 function isOver ({ lastModified }: FoundPage, seconds: number | false | undefined): boolean {
   return typeof seconds === 'number' && lastModified + seconds * SECOND < Date.now()
 }
 
-/** Next.js shows what is older than its lifetime once more, and makes it anew. */
+/** Makes an entry look older than its lifetime, so that Next.js serves it once more and renews it. */
 function asOld (found: PageEntry, lifetime: CacheControl['revalidate']): PageEntry {
   if (found.value?.kind === 'FETCH') return { ...found, lastModified: Date.now() - (Number(lifetime) + 1) * SECOND }
   return { ...found, lastModified: Math.min(found.lastModified, Date.now() - 2 * SECOND), cacheControl: { ...found.cacheControl, revalidate: 1 } }
 }
 
-/** For Next.js, whose clock does not follow the system's when that is set. All requests share what is in the cache, and Next.js changes headers. */
+/** Copies an entry for Next.js, which changes headers, while all requests share the cached one. Converts `lastModified` to Next.js's clock, which does not follow when the system's is set. */
 function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
   const copy = value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
   if (copy !== null) shown.set(copy, madeAt)
   return { cacheControl, lastModified: lastModified + performance.timeOrigin + performance.now() - Date.now(), value: copy }
 }
 
-// What `next build` has made is in files of the build, which every instance has.
+// The output of `next build` is in the build's files, which every instance has.
 
 interface Meta {
   readonly headers?: Record<string, unknown>
@@ -174,7 +174,7 @@ interface Meta {
   readonly postponed?: string
   readonly segmentPaths?: readonly string[]
   readonly cacheControl?: CacheControl
-  /** Since Next.js 16.5: for which key it was made. */
+  /** Since Next.js 16.5: the key for which the page was built. */
   readonly routeCache?: { readonly key: string, readonly isFallback: boolean }
   readonly routeCacheLastModified?: number
 }
@@ -185,7 +185,7 @@ interface Manifest {
 
 const FOLDERS: Readonly<Record<string, string>> = { APP_PAGE: 'app', APP_ROUTE: 'app', PAGES: 'pages' }
 
-/** By folder: builds do not change. */
+/** Read once for each folder: builds do not change. */
 const manifests = new Map<string, Promise<Manifest>>()
 const buildIds = new Map<string, Promise<string>>()
 
@@ -194,7 +194,7 @@ function buildId (serverDistDir: string): Promise<string> {
   return once(buildIds, serverDistDir, () => readFile(join(serverDistDir, '..', 'BUILD_ID'), 'utf8'), '')
 }
 
-/** A page or the answer of a route handler as it was built, if it was. */
+/** Reads a page, or the answer of a route handler, from the build. Undefined if the build does not have it. */
 async function builtPage (serverDistDir: string, key: string, context: GetContext): Promise<FoundPage | undefined> {
   const folder = FOLDERS[context.kind ?? '']
   if (folder === undefined) return undefined
@@ -235,7 +235,7 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
   return found({ html: body.toString(), rscData, postponed, segmentData })
 }
 
-/** Undefined where the build does not say it. */
+/** The lifetime of a page according to the build's manifest; undefined if the page is not listed. */
 async function builtLifetime (serverDistDir: string, path: string): Promise<CacheControl | undefined> {
   const { routes } = await once(manifests, serverDistDir, async () => JSON.parse(await readFile(join(serverDistDir, '..', 'prerender-manifest.json'), 'utf8')) as Manifest, {})
   const route = routes?.[path === '/index' ? '/' : path]
@@ -252,7 +252,7 @@ function once<T> (known: Map<string, Promise<T>>, key: string, make: () => Promi
   return value
 }
 
-/** @param otherwise - what stands for a file that there is not */
+/** @param otherwise - the result if the file does not exist */
 async function orElse<T> (make: () => Promise<T>, otherwise: T): Promise<T> {
   try {
     return await make()

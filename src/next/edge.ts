@@ -26,7 +26,7 @@ export const useCacheHandler: UseCacheHandler = {
   async updateTags () {}
 }
 
-/** There is no member. */
+/** The edge runtime has no member, so this does nothing. */
 export async function startMember (): Promise<undefined> {
   return undefined
 }

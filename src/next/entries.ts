@@ -1,4 +1,4 @@
-// What Next.js stores, in a group of the cluster. What several processes want to make at once is made by the first: the others wait for it.
+// Keeps the entries of Next.js in a group of the cluster. If several processes want to make the same entry at once, the first makes it, and the others wait.
 //
 //   get() finds nothing good ──► it claims `made …` ──► Next.js makes the entry, and set() stores it ──► the others have it
 //                                                 └──► nobody stores it: they make it, too, as soon as it takes longer than its sort does as a rule
@@ -14,42 +14,42 @@ import type { GroupHandle } from '../group/group-handle.js'
 import type { Claim, Group, Member } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
-/** Milliseconds for which it is known that an entry was made. */
+/** Milliseconds for which the cluster remembers that an entry was made. */
 const MADE = 60_000
-/** Milliseconds for which it is known that nobody stored an entry. */
+/** Milliseconds for which the cluster remembers that nobody stored an entry. */
 const NOT_STORED = 3_600_000
-/** Milliseconds for which it is known that an entry could not be made: all who wait hear of it. */
+/** Milliseconds for which the cluster remembers that making an entry failed, so that all waiting callers hear of it. */
 const FAILED = 1_000
-/** Milliseconds for one process to make an entry anew that is served meanwhile. Then another may: for a prefetch, Next.js makes nothing anew. */
+/** Milliseconds that one process has to renew a stale entry, which is served meanwhile. Then another may try: Next.js renews nothing for a prefetch. */
 const RENEWAL = 5_000
-/** Entries that this process makes at a time, and for how long it is known when it began. */
+/** The most entries in the making that this process tracks, and the milliseconds for which it remembers when each began. */
 const MAX_BEGUN = 10_000
 const BEGUN = 600_000
-/** Sorts of entries of which it is known how long they take. */
+/** The most sorts of entries whose duration this process remembers. */
 const MAX_SORTS = 1_000
-/** Others wait for an entry for so many times as long as the last one of its sort took, and for so many milliseconds at the most. */
+/** Others wait for an entry LONGER times as long as the last one of its sort took, and at most MAX_PATIENCE milliseconds. */
 const LONGER = 2
 const MAX_PATIENCE = 10_000
 /** Milliseconds to wait while another process stores an entry under the same key. */
 const STORING = 15_000
 
 export interface Stamped {
-  /** When somebody began to make it. A revalidation since then is later than what the entry was made of. */
+  /** When a process began to make the entry. A later revalidation is newer than the entry's data. */
   readonly madeAt: number
-  /** Milliseconds. */
+  /** Milliseconds that making the entry took. */
   readonly took?: number | undefined
 }
 
 export interface LookupOptions<E> {
   /** Entries of one sort take about as long. */
   readonly sort: string
-  /** Milliseconds to wait for an entry that another process is making, while no other one of its sort is known. */
+  /** Milliseconds to wait for an entry that another process is making. The wait is longer if the last entry of its sort was slow. */
   readonly patience: number
-  /** Next.js says when an entry could not be made. So callers of the process that makes it wait as well. */
+  /** Next.js reports it when making the entry fails, so callers in the process that makes it can wait as well. */
   readonly isTold?: boolean | undefined
-  /** This process is storing it. */
+  /** Present while this process is storing the entry. */
   readonly storing?: Promise<void> | undefined
-  /** Where an entry may be that is not in the cluster. */
+  /** Looks elsewhere for an entry that is not in the cluster. */
   readonly otherwise?: (() => Promise<E | undefined>) | undefined
 }
 
@@ -57,20 +57,20 @@ export interface StoreOptions {
   /** Milliseconds. */
   readonly ttl?: number | undefined
   readonly tags?: readonly string[] | undefined
-  /** When it was begun, of `performance.now()`, if `get` was not asked for it before. */
+  /** When making the entry began, by `performance.now()`. Used if `get` was not asked for the entry before. */
   readonly since?: number | undefined
-  /** Of an entry that is set once more. */
+  /** The original `madeAt` of an entry that Next.js sets once more. */
   readonly madeAt?: number | undefined
 }
 
-/** `since`: of `performance.now()`. `asked`: {@link Clock.now}, when `get` was asked for it last. `vain`: the name of a claim that came to nothing. */
+/** `since`: the start, by `performance.now()`. `asked`: the last `get` of the entry, by {@link Clock.now}. `vain`: the name of a claim that produced no entry. */
 interface BegunEntry { readonly at: number, readonly since: number, readonly asked: number, readonly sort?: string, readonly claim?: Claim<unknown>, readonly timer?: Timer, readonly vain?: string }
 
 export class Entries {
   readonly #group: Group<unknown>
   readonly #revalidations: Pick<Revalidations, 'now' | 'madeAt'>
   readonly #begun = new LRUCache<string, BegunEntry>({ max: MAX_BEGUN, ttl: BEGUN })
-  /** Milliseconds, by sort. */
+  /** Milliseconds that the last entry of each sort took. */
   readonly #took = new LRUCache<string, number>({ max: MAX_SORTS })
 
   constructor (cache: Groupcache, revalidations: Pick<Revalidations, 'now' | 'madeAt'>, { maxBytes }: { maxBytes?: number | undefined } = {}) {
@@ -78,7 +78,7 @@ export class Entries {
     this.#revalidations = revalidations
   }
 
-  /** Whoever gets nothing is expected to make the entry and `set` it. */
+  /** A caller that gets nothing is expected to make the entry and `set` it. */
   async get<E extends Stamped> (key: string, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
     const { sort, otherwise } = search
     try {
@@ -86,7 +86,7 @@ export class Entries {
       if (known?.took !== undefined) this.#took.set(sort, known.took)
       if (known === undefined && otherwise !== undefined) {
         const found = await otherwise()
-        // unless somebody has set a newer one meanwhile
+        // stores the entry that was found, unless another caller has set a newer one meanwhile
         known = found !== undefined && isGood(found) ? await this.#group.getOrSet<E>(`entry ${key}`, () => found) : found
       }
       if (known !== undefined && isGood(known)) return known
@@ -110,7 +110,7 @@ export class Entries {
     const at = madeAt ?? this.#revalidations.madeAt(tags, begun?.since ?? since ?? Infinity) ?? begun?.at ?? this.#revalidations.now(since)
     try {
       await this.#store(key, { ...entry, madeAt: at, took }, ttl === undefined ? {} : { ttl })
-      // others wait for it again before long
+      // the entry was stored after all: shorten the life of the mark that keeps others from waiting for it
       if (begun?.vain !== undefined) await this.#group.set(begun.vain, true, { ttl: MADE, wait: 'owner' })
     } catch (err) {
       if ((err as Error).name !== 'NotStartedError') throw err
@@ -119,12 +119,12 @@ export class Entries {
     }
   }
 
-  /** An entry could not be made: whoever waits for it tries at once. */
+  /** Reports that making an entry failed. Callers that wait for it try themselves at once. */
   async fail (key: string): Promise<void> {
     await this.#take(key)?.claim?.set(true, { ttl: FAILED })
   }
 
-  /** Whether this caller is the one in the cluster to make an entry anew that is old and still served. */
+  /** Whether this caller is the one in the cluster that renews a stale entry, which is served meanwhile. */
   async mayRenew (key: string, { madeAt }: Stamped): Promise<boolean> {
     let isFirst = false
     try {
@@ -148,7 +148,7 @@ export class Entries {
     return await this.#group.get(`entry ${key}`) as E | undefined
   }
 
-  /** What was begun earlier never replaces what was begun later: one process at a time looks at what is there, and replaces it. */
+  /** An entry that was begun earlier never replaces one begun later: only one process at a time compares with the stored entry and replaces it. */
   async #store (key: string, entry: Stamped, options: { ttl?: number }): Promise<void> {
     const turn = await this.#group.claim(`turn ${key}`, { timeout: STORING })
     try {
@@ -159,9 +159,9 @@ export class Entries {
     }
   }
 
-  /** @param madeAt - of the entry that is no good any more: each has its own claim, so that nobody waits for what was made before */
+  /** @param madeAt - of the outdated entry. It is part of the claim's name, so that the claim of an earlier version is not mistaken for this one */
   async #begin<E> (key: string, madeAt: number, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
-    // this process makes it, maybe for this very caller
+    // this process is making the entry, maybe for this very caller
     if (search.isTold !== true && this.#begun.get(key)?.claim !== undefined) return undefined
     const name = `made ${madeAt} ${key}`
     const { sort } = search
@@ -181,16 +181,16 @@ export class Entries {
     const held = claim
     const timer = systemClock.setTimeout(() => {
       const begun = this.#begun.get(key)
-      // it may still be set
+      // Next.js may still set the entry
       if (begun?.claim === held) this.#begun.set(key, { at: begun.at, since: begun.since, asked: begun.asked, sort, vain: name })
-      // whoever looks for it next does not wait
+      // the next caller that looks for the entry does not wait
       held.set(true, { ttl: NOT_STORED }).catch((err: unknown) => { warn(`${key}: ${messageOf(err)}`) })
     }, timeout)
     this.#note(key, madeAt, { sort, claim: held, timer })
     return undefined
   }
 
-  /** @param madeAt - of the entry that is replaced. Whatever was begun before that has ended; what was begun since then may still be set */
+  /** Records that this process begins an entry. @param madeAt - of the entry that is replaced. Work begun before then has ended; work begun since may still be set, so its start is kept */
   #note (key: string, madeAt: number, what: Omit<BegunEntry, 'at' | 'since' | 'asked'>): void {
     const before = this.#begun.get(key)
     const { at, since } = before !== undefined && before.at > madeAt ? before : { at: this.#revalidations.now(), since: performance.now() }
@@ -205,23 +205,23 @@ export class Entries {
   }
 }
 
-// What the handlers of one process share: Next.js makes a new handler for each request.
+// The state that the handlers of one process share: Next.js makes a new handler for each request.
 
 export class Site {
   readonly entries: Entries
   readonly revalidations: Revalidations
 
-  /** @param init - `maxBytes`: of memory for entries */
+  /** @param init - `maxBytes`: the memory limit for entries */
   constructor (cache: Groupcache, init: { maxBytes?: number | undefined } = {}) {
     this.revalidations = new Revalidations(cache)
     this.entries = new Entries(cache, this.revalidations, init)
   }
 }
 
-/** In each process of a build. */
+/** The memory limit for entries in each process of a build. */
 const MAX_FETCHED_BYTES = 50 * 1024 * 1024
 
-/** For `next build`, which has no member. What one page has fetched, the others need not: each process of the build keeps it for itself. */
+/** The site during `next build`, which has no member. Each process of the build keeps what one page has fetched, so that its other pages need not fetch it again. */
 export class BuildSite {
   readonly #made = new LRUCache<string, Stamped>({ maxSize: MAX_FETCHED_BYTES, sizeCalculation: entry => serialize(entry).byteLength })
   readonly revalidations = { isExpired: () => false, isStale: () => false, caughtUp: async () => {}, revalidate: async () => {}, lend () {} }
@@ -239,7 +239,7 @@ export class BuildSite {
   }
 }
 
-/** Nothing before `startMember()`. */
+/** Returns undefined before `startMember()`. */
 export type CurrentSite = () => Site | BuildSite | undefined
 
 // When each tag was revalidated. Next.js names some tags of an entry only when it reads it, so every process knows the times of all of them: they are
@@ -251,27 +251,27 @@ export type CurrentSite = () => Site | BuildSite | undefined
 //   A takes B for a member again  ──► B asks A once more: until then A told it of nothing
 
 const MAX_TAGS = 50_000
-/** Tags of what was lent, and for how many milliseconds it is known: nothing takes longer to make. */
+/** The most tags of lent entries that this process remembers, and for how many milliseconds: no entry takes longer to make. */
 const MAX_LENT = 10_000
 const LENT = 600_000
-/** Milliseconds for a member to answer; it is asked again for as long as it is a member, and for so long altogether. */
+/** Milliseconds: a member has ANSWER to answer. While it remains a member it is asked again after each PAUSE, for PATIENCE in all. */
 const ANSWER = 2_000
 const PATIENCE = 15_000
 const PAUSE = 50
-/** Keys that are tried for each member, until there is one that it owns. */
+/** How many keys are tried, per member of the cluster, to find one that a given member owns. */
 const TRIES = 200
 
-/** In milliseconds since 1970. What was made up to `expired` is gone. What was made up to `stale` is served while it is made anew, and gone from `until` on. */
+/** Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are renewed, and are gone from `until` on. */
 interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
 
 interface Noted extends TagTimes { readonly noted: number }
 
-/** JSON has no Infinity. */
+/** `until` is null for Infinity, which JSON lacks. */
 type TagNote = readonly [tag: string, expired: number, stale: number, until: number | null]
 
 interface TagAnswer { readonly by: string, readonly now: number, readonly told: readonly TagNote[], readonly forgotten: number }
 
-/** What a member is told, or asked for: all that it has noted since a time of its own clock. `by` wants to be asked in return. */
+/** Tells a member of revalidations, or asks for all that it has noted `since` a time of its own clock. The member `by` wants to be asked in return. */
 type TagQuestion = { readonly tell: readonly TagNote[] } | { readonly since: number, readonly by?: string | undefined }
 
 const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
@@ -279,19 +279,19 @@ const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
 export class Revalidations {
   readonly #cache: Groupcache
   readonly #group: GroupHandle<TagAnswer>
-  /** In the order in which they were noted. */
+  /** The tags, in the order in which they were noted. */
   readonly #tags = new Map<string, Noted>()
-  /** Tags that were revalidated before are known no more, so that all that is older counts as expired. */
+  /** The latest revalidation time of any tag that was dropped. All entries made up to then count as expired. */
   #forgotten = 0
-  /** When this process heard of the last revalidation, of `performance.now()`, and the latest time of any. */
+  /** `since`: when this process last heard of a revalidation, by `performance.now()`. `latest`: the latest time of any revalidation. */
   #heard = { since: 0, latest: 0 }
-  /** By tag, when an entry was lent that is older than the tag, and when that was made. */
+  /** For each tag: when an entry older than the tag's revalidation was last lent, and when that entry was made. */
   readonly #lent = new LRUCache<string, { readonly since: number, readonly madeAt: number }>({ max: MAX_LENT, ttl: LENT })
-  /** By member, its clock when it was asked last. */
+  /** For each member, the time on its clock at its last answer. */
   readonly #asked = new Map<string, number>()
-  /** Next.js has each handler revalidate the same tags in the same moment. */
+  /** Revalidations that have just begun: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()
-  /** Up to which of {@link GroupHandle.lapses} the others were asked. */
+  /** The value of {@link GroupHandle.lapses} at which this process last asked the others, and the promise of that catch-up. */
   #catchUp = { lapses: 0, done: Promise.resolve() }
 
   constructor (cache: Groupcache) {
@@ -320,7 +320,7 @@ export class Revalidations {
     return this.learn(from, by).catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) })
   }
 
-  /** Takes over what the others know. @param by - the id of this member, if they are to ask it in return */
+  /** Takes over the revalidations that other members know. @param by - the id of this member, if they are to ask it in return */
   async learn (from: readonly Member[] = this.#others(), by?: string): Promise<void> {
     await Promise.all(from.map(async member => {
       const id = member.peerId.toString()
@@ -335,9 +335,9 @@ export class Revalidations {
   }
 
   /**
-   * When it resolves, no member takes for fresh what was made before, and what is made from then on is newer.
+   * Once this resolves, no member treats earlier entries with these tags as fresh, and entries begun from then on count as newer.
    *
-   * @param expire - seconds for which it is served while it is made anew; absent = not at all
+   * @param expire - seconds for which an entry is still served while it is renewed; absent = not at all
    */
   async revalidate (tags: readonly string[], durations?: { expire?: number | undefined }): Promise<void> {
     const what = JSON.stringify([tags, durations])
@@ -357,26 +357,26 @@ export class Revalidations {
       return [tag, 0, now, durations.expire === undefined ? null : Date.now() + durations.expire * 1_000]
     })
     this.#note(tell)
-    // one at a time fits into a key, however long the tags are
+    // one tag per question, so that each question fits into a key
     await Promise.all(this.#others().flatMap(member => tell.map(told => this.#ask(member, { tell: [told] }))))
   }
 
   /**
-   * The time, and later than each revalidation that this process had heard of: what is begun after one counts as newer, however the system's clock was set.
+   * The time, but later than each revalidation that this process had heard of: an entry begun after one counts as newer, however the system's clock was set.
    *
-   * @param since - a moment that has passed, of `performance.now()`
+   * @param since - a past moment, by `performance.now()`, whose time is wanted instead of the present
    */
   now (since?: number): number {
     const time = since === undefined ? Date.now() : Math.floor(Date.now() - (performance.now() - since))
     return since !== undefined && since < this.#heard.since ? time : Math.max(time, this.#heard.latest + 1)
   }
 
-  /** An entry that is older than one of its tags is handed out while another process makes it anew. What is made of it is as old. */
+  /** Records that a revalidated entry is served ("lent") while another caller renews it. Entries made from it count as equally old. */
   lend (tags: readonly string[], madeAt: number): void {
     for (const tag of tags) if (this.isStale([tag], madeAt)) this.#lent.set(tag, { since: performance.now(), madeAt })
   }
 
-  /** When the oldest was made of what was lent since `since`, of `performance.now()`. Undefined where nothing of these tags was. */
+  /** When the oldest entry was made that was lent under one of these tags since `since`, by `performance.now()`. Undefined if none was. */
   madeAt (tags: readonly string[], since: number): number | undefined {
     const times = tags.flatMap(tag => {
       const lent = this.#lent.get(tag)
@@ -404,7 +404,7 @@ export class Revalidations {
       this.#heard = { since: performance.now(), latest: Math.max(this.#heard.latest, expired, stale) }
       const known = this.#timesOf(tag)
       const times = { expired: Math.max(known.expired, expired), stale: Math.max(known.stale, stale), until: Math.min(known.until, until ?? Infinity) }
-      // otherwise members would tell each other of it again and again
+      // skip a note that changes nothing, or members would tell each other of it again and again
       if (times.expired === known.expired && times.stale === known.stale && times.until === known.until) continue
       this.#tags.delete(tag)
       this.#tags.set(tag, { ...times, noted })

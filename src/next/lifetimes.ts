@@ -11,15 +11,15 @@ const TABLE = 'next/dist/server/lib/incremental-cache/shared-cache-controls.exte
 
 type Table = Pick<Map<string, CacheControl>, 'set'>
 
-/** By folder of the build. */
+/** The table of Next.js for each build folder. */
 const tables = new Map<string, Table | undefined>()
 
-/** Has this process know how long a page lives that another one has rendered. */
+/** Tells Next.js in this process the lifetime of a page that another process may have rendered. */
 export function tellLifetime (serverDistDir: string, key: string, control: CacheControl): void {
   if (!tables.has(serverDistDir)) tables.set(serverDistDir, tableOf(serverDistDir))
   const table = tables.get(serverDistDir)
   table?.set(key, control)
-  // by its route, as some versions look it up
+  // some versions look the page up by its route
   table?.set(key.replace(/(?:\/index)?\/?$/, '') || '/', control)
 }
 

@@ -9,7 +9,7 @@ import { BuildSite, Site, warn } from './entries.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from '../interface/groupcache.js'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
-/** Milliseconds for the first other member to be found, whose news of revalidations are wanted before the first request. */
+/** Milliseconds to wait for the first other member: this process should know its revalidations before the first request. */
 const FINDING = 2_000
 
 interface Shared { starting?: Promise<StandaloneGroupcache> | undefined, site?: Site | BuildSite | undefined }
@@ -34,9 +34,9 @@ export function currentSite (): Site | BuildSite | undefined {
 
 /**
  * Makes this process a member. To be called in `register()` of `instrumentation.js`; later calls return the same member. SIGTERM and SIGINT reach
- * Next.js when the member has handed over what it has.
+ * Next.js only after the member has handed over its values.
  *
- * @param options - those of `createGroupcache`, of which `maxBytes` is what pages and all else of Next.js may take, by default 64 MiB; what is absent comes
+ * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default to 64 MiB. Absent options come
  * from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`, `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
  * @returns nothing while `next build` runs
  * @throws what `createGroupcache` throws
@@ -53,7 +53,7 @@ export async function startMember (options: GroupcacheOptions = {}): Promise<Sta
 }
 
 async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  // developers on one network have a database each
+  // developers on one network must not share a cache: each has a database of their own
   const isAlone = process.env.NODE_ENV === 'development' && options.discovery === undefined && process.env.GROUPCACHE_CONFIG === undefined && process.env.GROUPCACHE_DISCOVERY === undefined
   const env = isAlone ? { ...process.env, GROUPCACHE_DISCOVERY: 'none' } : process.env
   const { node, maxBytes } = await serveOptions({ flags: {}, args: [] }, { env, isTerminal: false, print () {}, signal: new AbortController().signal })
@@ -63,7 +63,7 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
   try {
     if (!isAlone) await cache.ready({ members: 2, signal: AbortSignal.timeout(FINDING) })
   } catch (err) {
-    // the first one is alone
+    // the first member of a cluster finds no other
     if ((err as Error).name !== 'TimeoutError') throw err
   }
   await site.revalidations.learn()
@@ -71,9 +71,9 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
   return cache
 }
 
-/** Next.js ends the process some milliseconds after a signal, so its listeners hear of it when the member has stopped, or at once when somebody insists. */
+/** Next.js ends the process some milliseconds after a signal. So this holds the signal back from other listeners until the member has stopped, or a repeated SIGINT insists. */
 function stopBeforeOthers (cache: StandaloneGroupcache): void {
-  // raw, so that who listens once still does
+  // raw listeners, so that a `once` listener stays one
   const held = SIGNALS.flatMap(signal => process.rawListeners(signal).map(listener => ({ signal, listener: listener as NodeJS.SignalsListener })))
   let toldAt: number | undefined
   const passOn = (signal: NodeJS.Signals): void => {
@@ -81,7 +81,7 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     for (const each of SIGNALS) process.off(each, onSignal)
     for (const each of held) process.on(each.signal, each.listener)
     for (const each of held) if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
-    // who has listened once may be at work still
+    // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at work
     if (process.listenerCount(signal) === 0 && !held.some(each => each.signal === signal)) process.kill(process.pid, signal)
   }
   const onSignal = (signal: NodeJS.Signals): void => {

@@ -1,15 +1,15 @@
-// One of Next.js's `cacheHandlers`: what functions with "use cache" return.
+// One of Next.js's `cacheHandlers`: caches the results of functions with "use cache".
 
 import type { CurrentSite, Stamped } from './entries.js'
 import type { UseCacheEntry } from './cache-handler.js'
 
 const SECOND = 1_000
-/** Seconds. Beyond that an entry has no end, and goes when there is no room. */
+/** Seconds. An entry that lives this long or longer gets no ttl, and stays until it is evicted. */
 const YEAR = 31_536_000
-/** Milliseconds that others wait for an entry of which no earlier one is known. Next.js says when a function has failed. */
+/** Milliseconds that others wait for an entry, unless its last version was slow. This can be long, because Next.js reports it when a function fails. */
 const PATIENCE = 5_000
 
-/** `timestamp` is of the system's clock. */
+/** `timestamp` is by the system's clock, not by that of Next.js. */
 interface FunctionEntry extends Omit<UseCacheEntry, 'value'>, Stamped { readonly bytes: Uint8Array }
 
 export interface UseCacheHandler {
@@ -21,7 +21,7 @@ export interface UseCacheHandler {
 }
 
 export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
-  /** What this process is storing. */
+  /** The `set` calls under way in this process, by key. */
   const storing = new Map<string, Promise<void>>()
 
   async function store (key: string, pending: Promise<UseCacheEntry>): Promise<void> {
@@ -31,7 +31,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const { value, ...entry } = await pending
       made = { ...entry, bytes: Buffer.from(await new Response(value).arrayBuffer()) }
     } catch {
-      // the function has thrown, of which Next.js tells whoever called it
+      // the function has thrown; Next.js passes the error to its caller
       await entries?.fail(`use ${key}`)
       return
     }
@@ -54,10 +54,10 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const lifetime = entry.revalidate * SECOND
       const answer = { ...entry, tags: [...entry.tags], timestamp: timestamp + clockOfNext(), value: new Blob([bytes]).stream() }
       if (!isRevalidated && timestamp + lifetime >= Date.now()) return answer
-      // what lies in the past is served, and made anew
+      // Next.js serves an entry that is past its lifetime, and renews it
       if (lifetime <= 0 || await entries.mayRenew(`use ${key}`, found)) return isRevalidated ? { ...answer, revalidate: -1 } : answer
       revalidations.lend(tags, madeAt)
-      // half of its time is over, so that another caller makes it anew. Not all is left: Next.js compares it with revalidations of this request
+      // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now: Next.js compares the timestamp with revalidations of this request
       return { ...answer, timestamp: Math.max(answer.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
     },
 
@@ -71,7 +71,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       }
     },
 
-    /** The times of all tags are here already. */
+    /** Does nothing: this process already knows when each tag was revalidated. */
     async refreshTags () {},
 
     /** `get` looks at soft tags itself. */
@@ -85,7 +85,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
   }
 }
 
-/** Milliseconds by which the clock of Next.js, which goes on evenly, is ahead of the system's, which may be set. */
+/** Milliseconds by which the monotonic clock of Next.js is ahead of the system's clock, which may be set. */
 function clockOfNext (): number {
   return performance.timeOrigin + performance.now() - Date.now()
 }

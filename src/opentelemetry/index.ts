@@ -17,9 +17,9 @@ import type { TracerProvider, Context, Span, Tracer } from '@opentelemetry/api'
 import type { TraceChannels, Within } from '../tracing.js'
 
 export interface TraceInit {
-  /** @default the global one */
+  /** @default the global tracer provider */
   tracerProvider?: TracerProvider | undefined
-  /** Whether spans say the keys, as `groupcache.key` and in the messages of errors. Keys may be what traces are not to contain. @default false */
+  /** Whether spans show keys, as `groupcache.key` and in the messages of errors. Keys may hold data that must not be in traces. @default false */
   keys?: boolean | undefined
 }
 
@@ -29,7 +29,7 @@ type Attributes = Record<string, string | number | boolean>
  * Traces all nodes of this process from now on. Needs a registered SDK of OpenTelemetry, with a propagator of the W3C
  * trace context, which is the default one.
  *
- * @returns ends it
+ * @returns a function that stops the tracing
  */
 export function traceGroupcache ({ tracerProvider, keys = false }: TraceInit = {}): () => void {
   const tracer = (tracerProvider ?? trace.getTracerProvider()).getTracer('groupcache')
@@ -83,7 +83,7 @@ export function traceGroupcache ({ tracerProvider, keys = false }: TraceInit = {
       name: 'groupcache.serve',
       kind: SpanKind.SERVER,
       attributes: request => ({ ...of(request), 'groupcache.peer': request.peer, 'groupcache.ask': request.ask }),
-      // the active context here is that of no request: the stream's data event
+      // the active context here belongs to the stream's data event, not to a request
       parent: ({ carrier }) => propagation.extract(ROOT_CONTEXT, carrier),
       showsErrors: keys,
       isRun: true
@@ -92,7 +92,7 @@ export function traceGroupcache ({ tracerProvider, keys = false }: TraceInit = {
   return () => { for (const end of ends) end() }
 }
 
-/** What a channel tells: the same object from the start to the end of some work, with the error if it failed. */
+/** A channel's message: the same object from the start to the end of some work, with the error if the work failed. */
 interface Traced { readonly error?: unknown }
 
 interface SpansInit<T extends object> {
@@ -101,19 +101,19 @@ interface SpansInit<T extends object> {
   name: string
   kind: SpanKind
   attributes: (trace: T) => Record<string, string | number | boolean>
-  /** What the span is a part of. Default: what is active. */
+  /** The parent context of the span. Default: the active context. */
   parent?: (trace: T) => Context
-  /** The span was begun, in this context. */
+  /** Called when the span has begun, with a context in which it is active. */
   onStart?: (trace: T, context: Context) => void
   /** Attributes that are known at the end. */
   atEnd?: (trace: T) => Record<string, string | number | boolean>
-  /** What is said of an error beside its name; errors name the keys that they are about. */
+  /** Whether a span records an error's message and stack besides its name: messages may contain keys. */
   showsErrors: boolean
-  /** Whether the span is the active one of the work. */
+  /** Whether the span is active while the work runs. */
   isRun: boolean
 }
 
-/** Makes a span of each start that `channel` tells of. It is the active span of what runs within, and ends with that work. @returns stops making them */
+/** Makes a span for each start that `channel` reports, and ends it with that work. @returns a function that stops making spans */
 function makeSpans<T extends object> ({ channel, tracer, name, kind, attributes, parent = () => context.active(), onStart, atEnd, showsErrors, isRun }: SpansInit<T>): () => void {
   const spans = new WeakMap<T, Span>()
   const begin = (message: T & Within): void => {

@@ -1,4 +1,4 @@
-// What the cache of a test stands in front of: it counts the loads of each key, and its loads fail or wait when a test says so.
+// The origin behind the cache of a test: it counts the loads of each key, and its loads fail or wait when a test says so.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../errors.js'
@@ -6,7 +6,7 @@ import { functionOption, numberOption, objectOption, optionsObject } from '../va
 import type { LoadContext, ManyContext } from '../interface/group.js'
 
 export interface FakeOriginOptions<V> {
-  /** The value of a key that `set` has not given one. Throw in it for keys that there are not. @default `value of ${key}` */
+  /** Makes the value of a key that has none from `set` or `values`. Throw in it for keys that do not exist. @default `value of ${key}` */
   value?: ((key: string) => V) | undefined
   /** Values to begin with, by key. */
   values?: Readonly<Record<string, V>> | undefined
@@ -16,14 +16,14 @@ export interface FakeOriginOptions<V> {
 export interface HeldLoads {
   /** Resolves when a load waits. */
   readonly reached: Promise<void>
-  /** Lets those that wait, and later ones, go on. */
+  /** Lets the waiting loads, and later ones, go on. */
   release (this: void): void
 }
 
 interface PlannedFailure { readonly error: unknown, left: number }
 interface Hold { readonly open: Promise<void>, readonly reached: () => void }
 
-/** A stand-in for a database. What a load answers is decided when it begins, as with a query whose answer is late on its way. */
+/** A stand-in for a database. A load's result is fixed when the load begins, like that of a query whose answer is delayed on its way. */
 export class FakeOrigin<V> {
   readonly #value: (key: string) => V
   readonly #values: Map<string, V>
@@ -39,13 +39,13 @@ export class FakeOrigin<V> {
     this.#values = new Map(Object.entries(values))
   }
 
-  /** For the `load` of a group. Bound: it may be passed on. */
+  /** The `load` for a group. It is bound, so it can be passed as it is. */
   readonly load = (key: string, context?: Pick<LoadContext, 'signal'>): Promise<V> => {
     this.#queries++
     return this.#load(key, context?.signal)
   }
 
-  /** For the `loadMany` of a group, likewise. A key that is told to fail fails alone. */
+  /** The `loadMany` for a group, also bound. A key that is told to fail does not affect the others. */
   readonly loadMany = async (keys: readonly string[], context?: Pick<ManyContext, 'signal'>): Promise<Map<string, V | Error>> => {
     this.#queries++
     const failed = (err: unknown): Error => err instanceof Error ? err : new Error(String(err), { cause: err })
@@ -66,7 +66,7 @@ export class FakeOrigin<V> {
     }
   }
 
-  /** How often the load of a key has begun, wherever. */
+  /** How many loads of a key have begun, at any member. */
   calls (key: string): number {
     return this.#calls.get(key) ?? 0
   }
@@ -86,13 +86,13 @@ export class FakeOrigin<V> {
     return this.#loading
   }
 
-  /** Begins to count anew. */
+  /** Resets the counts of calls and queries. */
   resetCalls (): void {
     this.#calls.clear()
     this.#queries = 0
   }
 
-  /** What there is under a key, as for a row that is written. Caches do not know of it until they are told to `remove` the key. */
+  /** Changes the value of a key, like a write to a row. Caches do not notice until they are told to `remove` the key. */
   set (key: string, value: V): void {
     this.#values.set(checkKey(key), value)
   }

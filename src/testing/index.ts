@@ -2,7 +2,7 @@
  * @packageDocumentation
  *
  * For your own tests: a cluster of real members in one process, over a network in memory that can be cut, and an
- * origin that counts.
+ * origin that counts its loads.
  *
  * ```ts
  * import { createFakeOrigin, createTestCluster } from 'groupcache/testing'

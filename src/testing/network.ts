@@ -12,8 +12,8 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 /**
- * What becomes of what is sent to the other side of a partition. 'refused': as by a firewall that says no, connections are reset
- * and dials refused, so that both sides know at once. 'silent': as by a cable that was pulled, nothing arrives, and nobody says so.
+ * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections
+ * and refuses dials, so that both sides know at once. 'silent': like a pulled cable, it delivers nothing and reports nothing.
  */
 export type PartitionKind = 'refused' | 'silent'
 
@@ -25,7 +25,7 @@ export class MemoryNetwork {
   /** Dials that wait until a cable is mended. */
   readonly #waiting = new Set<() => void>()
 
-  /** A place at an address of its own. */
+  /** Adds a host with an address of its own. */
   place (side: number): MemoryHost {
     const host: MemoryHost = { address: `/memory/member-${this.#hosts.size}`, side, accept: undefined, since: 0 }
     this.#hosts.set(host.address, host)
@@ -37,7 +37,7 @@ export class MemoryNetwork {
     host.since = ++this.#count
   }
 
-  /** Those who have listened for longer. */
+  /** The hosts that began to listen before `host`, and still listen. */
   earlier (host: MemoryHost): MemoryHost[] {
     return [...this.#hosts.values()].filter(other => other.accept !== undefined && other.since < host.since)
   }
@@ -47,7 +47,7 @@ export class MemoryNetwork {
   }
 
   /**
-   * The dialling end of a new connection.
+   * Opens a connection, and returns its dialling end.
    *
    * @throws as a socket does: ECONNREFUSED where nothing listens; the signal's reason when it aborts first
    */
@@ -65,7 +65,7 @@ export class MemoryNetwork {
     return outbound
   }
 
-  /** The process at a host is gone: nothing listens there, and its connections have ended. Its own ends notice nothing yet. */
+  /** Removes the process at a host: nothing listens there, and its peers see their connections end. Returns the host's own ends, which notice nothing yet. */
   remove (host: MemoryHost): WireEnd[] {
     host.accept = undefined
     const orphaned = [...this.#wires].filter(({ ends }) => ends.some(end => end.host === host))
@@ -85,7 +85,7 @@ export class MemoryNetwork {
     this.#mended()
   }
 
-  /** Where cables were mended, what waited goes on. */
+  /** Resumes the deliveries and dials that waited for a cable to be mended. */
   #mended (): void {
     for (const wire of this.#wires) wire.resume()
     for (const wake of [...this.#waiting]) wake()
@@ -128,12 +128,12 @@ export interface WireInit {
  * or until one end has given up.
  */
 export class Wire {
-  /** Of the one who dialled, and of the one who was dialled. */
+  /** The dialler's end, and the end of the host that was dialled. */
   readonly ends: readonly [WireEnd, WireEnd]
 
   constructor ({ from, to, isOpen, log, onEnd }: WireInit) {
     const dialler = new WireEnd({ host: from, remote: to.address, direction: 'outbound', isOpen, log })
-    // nobody listens there: it tells who it is only
+    // nobody listens at this remote address: it only identifies the dialler
     const dialled = new WireEnd({ host: to, remote: `${from.address}-dialling`, direction: 'inbound', isOpen, log })
     dialler.peer = dialled
     dialled.peer = dialler
@@ -141,7 +141,7 @@ export class Wire {
     for (const end of this.ends) end.addEventListener('close', () => { if (this.ends.every(({ status }) => status !== 'open')) onEnd(this) })
   }
 
-  /** What waited may go on its way. */
+  /** Lets waiting bytes go on their way. */
   resume (): void {
     for (const end of this.ends) end.schedule()
   }
@@ -152,7 +152,7 @@ export class Wire {
     for (const end of this.ends) nextRound(() => { if (end.status === 'open') end.onRemoteReset() })
   }
 
-  /** The process of `host` is gone: the other end is told of the end, as by a kernel; this one notices nothing. */
+  /** The process of `host` is gone: the other end sees a close, as a kernel would send it. The host's own end notices nothing. */
   orphan (host: MemoryHost): void {
     for (const end of this.ends) {
       if (end.host !== host) continue
@@ -166,12 +166,12 @@ interface WireEndInit { host: MemoryHost, remote: string, direction: MessageStre
 
 export class WireEnd extends AbstractMultiaddrConnection {
   readonly host: MemoryHost
-  /** Nothing leaves it any more. */
+  /** This end sends nothing any more. */
   isCut = false
-  // set right after both were made
+  // set right after both ends were made
   peer!: WireEnd
   readonly #isOpen: () => boolean
-  /** On its way to this end. */
+  /** Deliveries on their way to this end. */
   #arrivals: Delivery[] = []
   #bytes = 0
   #isReset = false
@@ -200,7 +200,7 @@ export class WireEnd extends AbstractMultiaddrConnection {
     if (this.isCut) return
     this.peer.#arrivals = []
     this.peer.#bytes = 0
-    // reached through the queue, so that it waits where the cable is cut
+    // the reset goes through the queue, so that it waits while the cable is cut
     this.peer.#isReset = true
     this.peer.schedule()
   }
@@ -244,14 +244,14 @@ export class WireEnd extends AbstractMultiaddrConnection {
   }
 }
 
-/** Where one member is. */
+/** The place of one member in the network. */
 export interface MemoryHost {
   readonly address: string
-  /** Of the partition, while there is one. */
+  /** The host's side of the partition, while there is one. */
   side: number
   /** Takes connections; undefined = nothing listens. */
   accept: ((end: MultiaddrConnection) => void) | undefined
-  /** Counts up with each one that began to listen; the later of two dials the earlier. */
+  /** The host's rank in the order in which hosts began to listen; the later of two dials the earlier. */
   since: number
 }
 

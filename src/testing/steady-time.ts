@@ -1,21 +1,21 @@
-// Time for members that are all in this process. When it stands still, as on a busy machine, none of them misses what another one does. But each would find that it had been away, ask
-// the others what it missed, and load anew what it was loading. So they have a clock by which hardly any time has passed.
+// A clock for members that all run in this process. When the process stalls, as on a busy machine, no member misses what another does. But each would think that it had been away, ask
+// the others what it missed, and restart its loads. So by this clock hardly any time passes during a stall.
 
 import { systemClock } from '../clock.js'
 import type { Clock, Timer } from '../clock.js'
 
 /** Milliseconds between two looks at the time. */
 const LOOK = 20
-/** The most that pass from one look to the next. */
+/** The most milliseconds that count between two looks. */
 const MOST = 100
 
-/** Real time, less that in which the process stood still. */
+/** Real time, minus the time in which the process stalled. */
 export class SteadyClock implements Clock {
   readonly #real: Clock
   #seen: number
   #lost = 0
 
-  /** It looks at the time from now on, for ever. */
+  /** Starts a timer that looks at the time for as long as the process runs. */
   constructor (real: Clock) {
     this.#real = real
     this.#seen = real.now()
@@ -43,7 +43,7 @@ export class SteadyClock implements Clock {
   }
 
   readonly clearTimeout = (timer: Timer): void => {
-    // one that was set before this clock was there is the real one's own
+    // a timer that was set before this clock existed belongs to the real clock
     this.#real.clearTimeout('real' in timer ? timer.real as Timer : timer)
   }
 
@@ -55,7 +55,7 @@ export class SteadyClock implements Clock {
 
 let steadyClock: SteadyClock | undefined
 
-/** From now on the members of this process go by such a clock. */
+/** Makes all members of this process use a {@link SteadyClock} from now on. */
 export function steadyTime (): void {
   if (steadyClock !== undefined) return
   steadyClock = new SteadyClock({ ...systemClock })

@@ -17,7 +17,7 @@ import type { MemoryHost, PartitionKind } from './network.js'
 
 /** Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and where they look for each other. */
 export interface TestMemberOptions extends Pick<GroupcacheOptions, 'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'> {
-  /** What is to differ from the short times that members have in tests; with a `preset`, from that instead. Not 'manual'. */
+  /** Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'. */
   membership?: MembershipInit | undefined
 }
 
@@ -31,7 +31,7 @@ export interface TestClusterOptions extends Omit<TestMemberOptions, 'name' | 'we
 }
 
 export interface AddOptions extends TestMemberOptions {
-  /** During a partition: the side that it joins, by its position in what `partition` was given. @default 0 */
+  /** During a partition: the side that the new node joins, as an index into the sides given to `partition`. @default 0 */
   side?: number | undefined
 }
 
@@ -43,7 +43,7 @@ export interface SettledOptions extends SignalOptions {
 /** Each node connects to each other node, so their connections grow with the square. */
 const MAX_NODES = 32
 const MEMBER_OPTIONS = ['name', 'weight', 'store', 'handOver', 'rpc', 'metrics', 'privateKey', 'membership', 'maxBytes', 'log'] as const
-/** As quick as members may be: 2 · probeTimeout + suspicionMin has a lower bound; see membership/detector.ts. */
+/** The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see membership/detector.ts. */
 const HASTE: MembershipInit = { preset: 'local', probeInterval: 100, probeTimeout: 250, suspicionMin: 2_000, suspicionMax: 2_000, redialInterval: 100, exchangeInterval: 1_000 }
 
 /** @throws InvalidParametersError */
@@ -79,10 +79,10 @@ function addOptions (options: unknown): AddOptions {
 }
 
 /**
- * By index, the side that each live node is on.
+ * Returns the side of each live node, by the node's index.
  *
- * @param live - indexes
- * @param check - of an index, that it is one of a live node: see {@link liveIndex}
+ * @param live - the indexes of the live nodes
+ * @param check - checks that an index is that of a live node: see {@link liveIndex}
  * @throws InvalidParametersError @throws NotStartedError for a node that has ended
  */
 function sidesOption (sides: unknown, live: readonly number[], check: (what: string, index: unknown) => number): Map<number, number> {
@@ -103,7 +103,7 @@ function sidesOption (sides: unknown, live: readonly number[], check: (what: str
   return sideOf
 }
 
-/** @throws InvalidParametersError for an index that there is not @throws NotStartedError for a node that has ended */
+/** @throws InvalidParametersError for an index that does not exist @throws NotStartedError for a node that has ended */
 function liveIndex (what: string, index: unknown, endings: ReadonlyArray<string | undefined>): number {
   if (!Number.isInteger(index) || (index as number) < 0 || (index as number) >= endings.length) {
     throw new InvalidParametersError(`${what}: expected the index of a node, from 0 to ${endings.length - 1}, got ${show(index)}`)
@@ -113,9 +113,9 @@ function liveIndex (what: string, index: unknown, endings: ReadonlyArray<string 
   return index as number
 }
 
-/** Keys that are tried until one is found that a node owns. */
+/** The most keys that `keyOwnedBy` tries. */
 const MAX_TRIED_KEYS = 100_000
-/** Between two looks at whether all is settled. */
+/** Milliseconds between two checks whether the cluster has settled. */
 const LOOK_INTERVAL = 5
 const DEFAULT_SETTLED_TIMEOUT = 10_000
 
@@ -127,7 +127,7 @@ export class TestCluster implements AsyncDisposable {
   readonly #network = new MemoryNetwork()
   readonly #nodes: TestNode[] = []
   readonly #groups: ClusterGroup[] = []
-  /** The last call of `add`: one at a time, so that each has its index. */
+  /** The last call of `add`. Calls run one at a time, so that each node gets its own index. */
   #adding: Promise<unknown> = Promise.resolve()
   #sides = 1
   #stopping: Promise<void> | undefined
@@ -162,9 +162,9 @@ export class TestCluster implements AsyncDisposable {
     return handles
   }
 
-  /** The time by which values grow old. Timers, and what members know of each other, go by the real one. */
+  /** The clock by which values age. Timers and the membership go by real time. */
   readonly clock = {
-    /** So many milliseconds have passed, for all that members have in memory: a `ttl` of an hour is tested at once. */
+    /** Ages all values in the members' memory by `ms` milliseconds, so that a `ttl` of an hour can be tested at once. */
     advance: (ms: number): void => {
       numberOption('ms', ms, { fallback: 0, min: 0 })
       for (const { cache, isLive } of this.#nodes) if (isLive) cache.age(ms)
@@ -174,7 +174,7 @@ export class TestCluster implements AsyncDisposable {
   /**
    * The nth key, of key-0, key-1, …, that a node owns, as it sees the ring.
    *
-   * @throws InvalidParametersError when it owns too few: its weight is 0, or somebody has its name
+   * @throws InvalidParametersError when the node owns too few keys: its weight is 0, or another member has its name
    */
   keyOwnedBy (index: number, nth = 0): string {
     const node = this.#live('index', index)
@@ -186,8 +186,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * One more joins; it keeps its index even if it ends. Resolves when it is connected to those it can reach; that
-   * they all know of it, {@link settled} says.
+   * Adds a node, which keeps its index even if it ends. Resolves when it is connected to the nodes that it can reach;
+   * {@link settled} waits until they all know of it.
    *
    * @throws InvalidParametersError when an option is wrong, and for a name that a live node has
    */
@@ -206,7 +206,7 @@ export class TestCluster implements AsyncDisposable {
     return added
   }
 
-  /** Ends a node as SIGKILL ends a process: no goodbye, nothing is handed over, its connections close. What is pending there rejects. */
+  /** Ends a node as SIGKILL ends a process: no goodbye, nothing is handed over, its connections close. Its pending calls reject. */
   async kill (index: number): Promise<void> {
     await this.#live('index', index).kill()
   }
@@ -226,10 +226,10 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Cuts the network between sides, from this call on; another one replaces it. Who is on the other side is given up at once when
+   * Cuts the network between sides; a later call replaces the partition. Members give up those on another side at once when
    * `kind` is 'refused', and after some three seconds when it is 'silent'.
    *
-   * @param sides - each live node on one of them, by index: [[0, 1], [2, 3, 4]]
+   * @param sides - the indexes of the nodes on each side; each live node must be on one: [[0, 1], [2, 3, 4]]
    * @throws InvalidParametersError @throws NotStartedError for a node that has ended
    */
   partition (sides: ReadonlyArray<readonly number[]>, options?: { kind?: PartitionKind }): void {
@@ -251,12 +251,12 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the live nodes of each side see exactly one another, are connected, and have nothing to hand over,
-   * but for what its new owner did not take three times: it may have been removed meanwhile.
+   * Resolves when the live nodes of each side see exactly one another, are connected, and have nothing to hand over.
+   * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed meanwhile.
    *
    * @throws TimeoutError that says what is not as it should be
    * @throws the signal's reason when it aborts
-   * @throws NameTakenError where two have one name
+   * @throws NameTakenError when two nodes have the same name
    */
   async settled (options?: SettledOptions): Promise<void> {
     const known = optionsObject<SettledOptions>('options', options, ['timeout', 'signal'])
@@ -273,7 +273,7 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** @internal The first nodes, all at once. */
+  /** @internal Starts the first nodes, all at once. */
   async start (count: number): Promise<this> {
     try {
       for (let i = 0; i < count; i++) await this.#build({}, 0)
@@ -326,7 +326,7 @@ export class TestCluster implements AsyncDisposable {
 
 /**
  * Starts a cluster of `n` members in this process, and resolves when they have all seen each other. They are real
- * ones, on the real stack, but for the network below it, which is in memory: no ports, no multicast.
+ * members on the real stack; only the network is in memory: no ports, no multicast.
  *
  * @throws InvalidParametersError when an option is wrong
  */
@@ -367,7 +367,7 @@ export class TestNode {
     this.#network = network
   }
 
-  /** Not started yet. @throws InvalidParametersError when an option is wrong */
+  /** Builds a node without starting it. @throws InvalidParametersError when an option is wrong */
   static async build ({ index, side, network, cluster, member, names }: TestNodeInit): Promise<TestNode> {
     const { metrics, privateKey, ...init } = memberOptions(index, cluster, member)
     if (names.includes(init.name)) throw new InvalidParametersError(`name: expected a name that no live node has, got ${show(init.name)}`)
@@ -391,7 +391,7 @@ export class TestNode {
     return this.ending === undefined
   }
 
-  /** Resolves when nothing of it is left. */
+  /** Resolves when the node's `stop` or `kill` has finished. */
   get ended (): Promise<void> {
     return this.#ended
   }
@@ -408,7 +408,7 @@ export class TestNode {
 
   kill (): Promise<void> {
     this.#ending = 'was killed'
-    // first cut off, so that nothing that it does while it ends reaches the others
+    // cut the node off first, so that nothing it does while it ends reaches the others
     const ends = this.#network.remove(this.host)
     this.#ended = this.cache.kill()
     for (const end of ends) end.abort(new Error('the process was killed'))
@@ -435,7 +435,7 @@ export class TestNode {
 function meet (network: MemoryNetwork, host: MemoryHost): Discovery {
   return context => {
     const stopping = new AbortController()
-    // as many wait as there are others
+    // one dial per other node may wait on this signal
     setMaxListeners(0, stopping.signal)
     const reach = async (other: MemoryHost): Promise<void> => {
       while (!stopping.signal.aborted && other.accept !== undefined) {
