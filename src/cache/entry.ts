@@ -1,6 +1,7 @@
 // One cached value as its readers see it: encoded for peers, decoded for callers of this process.
 
 import { inspect } from 'node:util'
+import { isPlainList } from '../codec/plain-list.js'
 import { isPackable, slotBytes } from './arena.js'
 import type { Lease } from './lease.js'
 import type { Codec } from '../interface/group.js'
@@ -227,9 +228,9 @@ const LIGHT_OBJECT = 100
 function topOf (value: object): Top {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Array.prototype && prototype !== Object.prototype) return { kind: 'whole', isLight: true }
-  const parts = Object.keys(value).length
-  if (!Array.isArray(value)) return { kind: 'object', isLight: parts <= LIGHT_OBJECT }
-  return { kind: parts === value.length ? 'list' : 'list with names or holes', isLight: parts <= LIGHT_LIST }
+  const names = Object.keys(value)
+  if (!Array.isArray(value)) return { kind: 'object', isLight: names.length <= LIGHT_OBJECT }
+  return { kind: isPlainList(value, names) ? 'list' : 'list with names or holes', isLight: names.length <= LIGHT_LIST }
 }
 
 /** Decodes a value for a single reader: the top level is its own, and deeper parts are frozen as for all readers. Making a row shareable costs more than decoding it, so a row is returned as decoded. Throws what the codec throws. */

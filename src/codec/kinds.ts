@@ -4,6 +4,7 @@
 
 import { C1, addExtension } from 'msgpackr'
 import { types } from 'node:util'
+import { isPlainList } from './plain-list.js'
 
 /** Receives a note on how an instance of a class was converted. */
 export type Tell = (what: string) => void
@@ -138,8 +139,7 @@ class Writer {
     if (!Array.isArray(value)) return this.#named(value, Object.keys(value))
     const names = Object.keys(value)
     this.#as('Array', value, undefined)
-    // Object.keys lists named properties after the indexes
-    if (names.length === value.length && (names.length === 0 || names.at(-1) === String(value.length - 1))) return this.#list(value)
+    if (isPlainList(value, names)) return this.#list(value)
     return [C1, 'list', value.length, ...this.#entries(value, names)]
   }
 

@@ -4,6 +4,7 @@ import { Packr, RESET_BUFFER_MODE } from 'msgpackr'
 import { DEFAULT_FORMAT } from '../constants.js'
 import { builtIn } from './built-in.js'
 import { fromPlain, isPlainText, toPlain } from './kinds.js'
+import { isPlainList } from './plain-list.js'
 import type { Codec } from '../interface/group.js'
 import type { Tell } from './kinds.js'
 
@@ -100,7 +101,7 @@ function isPlainObject (value: object, depth: number): boolean {
   }
   if (prototype === Array.prototype) {
     const array = value as unknown[]
-    return Object.keys(array).length === array.length && array.every(part => isPlain(part, depth + 1))
+    return isPlainList(array) && array.every(part => isPlain(part, depth + 1))
   }
   if (prototype === Set.prototype) return [...value as Set<unknown>].every(part => isPlain(part, depth + 1))
   return WHOLE.has(prototype)

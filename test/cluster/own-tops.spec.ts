@@ -36,18 +36,20 @@ describe('a value that a caller gets', () => {
     }
   })
 
-  it('may be a list that is sorted, with names and holes too', async () => {
-    await using cluster = await createTestCluster(1)
-    const strange = Object.assign([3, 1, 2], { total: 3 })
-    strange.length = 5
-    const [group] = cluster.group<number[]>('lists', { load: async key => key === 'strange' ? strange : [3, 1, 2] }) as [Group<number[]>]
-    for (let i = 0; i < 10; i++) {
-      expect((await group.get('plain')).sort()).to.deep.equal([1, 2, 3])
-      const list = await group.get('strange')
-      expect([list.length, 4 in list, (list as typeof strange).total]).to.deep.equal([5, false, 3])
-      list.sort()
-    }
-  })
+  for (const length of [4, 5]) {
+    it(`may be a list that is sorted, with a name and ${length === 4 ? 'a hole' : 'holes'} too`, async () => {
+      await using cluster = await createTestCluster(1)
+      const strange = Object.assign([3, 1, 2], { total: 3 })
+      strange.length = length
+      const [group] = cluster.group<number[]>('lists', { load: async key => key === 'strange' ? strange : [3, 1, 2] }) as [Group<number[]>]
+      for (let i = 0; i < 10; i++) {
+        expect((await group.get('plain')).sort()).to.deep.equal([1, 2, 3])
+        const list = await group.get('strange')
+        expect([list.length, length - 1 in list, (list as typeof strange).total]).to.deep.equal([length, false, 3])
+        list.sort()
+      }
+    })
+  }
 
   it('is shared as a whole where it is a large table, or `clone` is false, and no part of it is where that is true', async () => {
     await using cluster = await createTestCluster(1)

@@ -49,6 +49,7 @@ describe('messagePack()', () => {
     ['an array with holes', { list: [, 1, , undefined, ,] }], // eslint-disable-line no-sparse-arrays
     ['an array with billions of holes', Object.assign([], { 4_000_000_000: 'x' })],
     ['an array with properties of its own', { found: /(?<letter>b)/.exec('abc') }],
+    ['an array with as many properties as holes', Object.assign(new Array(2), { 1: 'a', name: 'b' })],
     ['-0', { a: -0, b: [-0, 0], c: { d: -0 } }],
     ['a property named __proto__', JSON.parse('{"__proto__": {"a": 1}, "constructor": 2, "toJSON": 3, "hasOwnProperty": 4}')],
     ['circular references', circular],
