@@ -155,7 +155,8 @@ export class Succession {
   async succeed (from: string, place: RingPlace): Promise<boolean> {
     if (!this.#isFor(from, place.weight)) return false
     await this.#take(place)
-    this.#look(HANDED_ON)
+    // 1. this node takes the place; 2. it begins to stop, and gives the place up; 3. the timer would put it on the ring again
+    if (this.#state !== 'leaves') this.#look(HANDED_ON)
     return true
   }
 

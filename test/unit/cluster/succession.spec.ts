@@ -166,6 +166,15 @@ describe('the place of a process that has just started', () => {
     expect([taken.length, await succession.succeed(C, { name: C, weight: 1 })]).to.deep.equal([2, false])
   })
 
+  it('is none for one that begins to stop while it tells the others of the place that it has taken', async () => {
+    const { succession, taken, view, clock } = start(() => true)
+    await succession.meet(B)
+    view.put(unnamed(B, { since: 1 }))
+    await Promise.all([succession.succeed(B, { name: B, weight: 1 }), succession.findHeir()])
+    await clock.advance(60_000)
+    expect(taken).to.deep.equal([NONE, { name: B, weight: 1 }])
+  })
+
   it('is that of one member alone, which brings its values first, unless that one goes', async () => {
     const { succession, view, taken } = start(() => true)
     await succession.meet(B)
