@@ -118,7 +118,11 @@ export class AddressList {
   async #connect (entry: ListedAddress): Promise<void> {
     const { connect, clock, random, patience, log } = this.#init
     try {
-      if (this.#isSettled(entry)) return
+      if (this.#isSettled(entry)) {
+        // the peer has come back by another way: the pause after the failure is over, and would be waited for again and again
+        entry.failures = 0
+        return
+      }
       entry.peer = await connect(entry.address, { signal: this.#stopping.signal })
       entry.failures = 0
       if (entry.complaint.noteSuccess()) log('%a answers again', entry.address)

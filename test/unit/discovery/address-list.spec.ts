@@ -26,7 +26,7 @@ interface Setup {
 }
 
 /** @param answer - who answers at an address; may throw, or take its time */
-function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | Promise<PeerId> = (_address, peers) => peers[0] as PeerId, random = () => 0.5): Setup {
+function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | Promise<PeerId> = (_address, peers) => peers[0] as PeerId, random = () => 0.5, every?: number): Setup {
   const clock = new FakeClock()
   const { log, peers } = fakeContext()
   const [dialled, members, known, signals]: [string[], Set<string>, Map<string, Whose>, AbortSignal[]] = [[], new Set(), new Map<string, Whose>(), []]
@@ -41,7 +41,7 @@ function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | 
     isSettled: peer => members.has(peer.toString()),
     whose: address => known.get(address.toString()),
     dials: new Concurrency(16),
-    patience: { first: 1_000, max: 60_000 },
+    patience: { first: 1_000, max: 60_000, ...every === undefined ? {} : { every } },
     clock,
     random,
     log
@@ -206,5 +206,25 @@ describe('a list of addresses', () => {
     list.set([B])
     await settled()
     expect([dialled, signals[0]?.aborted, log.lines]).to.deep.equal([[String(A)], true, []])
+  })
+
+  it('rests between two checks of an address that had failed, once its peer is back by another way', async () => {
+    const every = 5_000
+    const { list, clock, dialled, known } = setUp(() => { throw new Error('refused') }, undefined, every)
+    list.set([A])
+    await settled()
+    known.set(A.toString(), 'known')
+    const pauses: number[] = []
+    const setTimeout = clock.setTimeout.bind(clock)
+    clock.setTimeout = (task, ms) => {
+      pauses.push(ms)
+      // a check that is due at once would never let the time pass
+      return setTimeout(task, Math.max(ms, 100))
+    }
+    await clock.advance(2 * every)
+    expect([pauses, dialled.length]).to.deep.equal([[every, every], 1])
+    known.clear()
+    await clock.advance(every)
+    expect(dialled.length).to.be.greaterThan(1)
   })
 })
