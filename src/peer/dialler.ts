@@ -248,8 +248,8 @@ async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, si
   for (let patience = ADDRESS_PATIENCE; left.length > 0; patience *= 2) {
     const late: Multiaddr[] = []
     for (const address of left) {
-      // an address that is alone in its round gets all the remaining time
-      const silence = left.length + late.length === 1 ? undefined : AbortSignal.timeout(patience)
+      // the only address that has not failed gets all the remaining time
+      const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(patience)
       try {
         return await dial(address, either(signal, silence))
       } catch (err) {

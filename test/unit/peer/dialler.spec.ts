@@ -149,6 +149,29 @@ describe('a dialler', () => {
     expect(tried).to.deep.equal([dead, refusing, slow, dead, slow].map(String))
   })
 
+  it('gives the last address all the time that is left where the others have failed: a slow handshake is not begun twice', async () => {
+    const [refusing, slow] = ['10.0.0.1', '10.0.0.2'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr]
+    const connection = connectionTo(FAR, 'outbound')
+    const tried: string[] = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: (where, { signal } = {}) => new Promise((resolve, reject) => {
+          tried.push(String(where))
+          if (where === refusing) reject(new Error('refused'))
+          signal?.addEventListener('abort', () => { reject(new Error('late')) })
+          AbortSignal.timeout(CONNECT_TIMEOUT / 2).addEventListener('abort', () => { resolve(connection) })
+        })
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => [refusing, slow],
+      log: fakeLog()
+    })
+    expect(await dialled(() => dialler.connect(FAR))).to.equal(connection)
+    expect(tried).to.deep.equal([refusing, slow].map(String))
+  })
+
   it('takes a peer for gone when nothing listens any more where it was connected last, whatever its other addresses do', async () => {
     const [last, silent] = ['10.0.0.2', '172.18.0.1'].map(ip => multiaddr(`/ip4/${ip}/tcp/4001`)) as [Multiaddr, Multiaddr]
     const events = new TypedEventEmitter<Libp2pEvents>()
