@@ -131,6 +131,7 @@ export class Cluster {
       isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
       takePlace: isManual || !init.isUnnamed || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
+      strangers: () => this.#gossip?.strangers ?? [],
       makeOffers: (id, offers, onTaken, signal) => this.#offers.offer(peerIdOf(id), offers, onTaken, signal),
       onRefused: id => { this.#hangUp(id, 'it is refused, for what it sent') },
       onReadmitted: id => { this.#readmit(id) },

@@ -48,7 +48,7 @@ export interface KeeperInit {
   network: Network
   /** Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies` the groups have. */
   inheritsFrom: (id: string) => boolean
-  coherence: Pick<Coherence, 'standing' | 'takeOverCheck' | 'hearFrom' | 'knows' | 'drops' | 'isToldAll' | 'toldAll'>
+  coherence: Pick<Coherence, 'standing' | 'takeOverCheck' | 'hearFrom' | 'knows' | 'drops' | 'isToldAll' | 'toldAll' | 'onTakeOver'>
   clock: Clock
   /** From 0 to 1, as Math.random. */
   random: () => number
@@ -95,6 +95,7 @@ export class Keeper {
     if (values.length === 0) return { bond: number, isKept: true, hasOthers: true, refused: [] }
     const server = groups.get(group)
     if (server === undefined) throw new GroupNotFoundError(group)
+    coherence.onTakeOver()
     const told = new Set(heard)
     const isHeard = (ticket: Ticket): boolean => told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
     const isCurrent = ({ key, tags }: SentValue): boolean => isOwner ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags) : takeOverCheck.isUpToDate(isHeard, group, key, tags)

@@ -56,6 +56,8 @@ export interface RingCoreInit extends RosterInit {
   makeOffers: MakeOffers
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
+  /** See {@link Membership.strangers}. */
+  strangers: () => readonly string[]
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
   /** A peer is refused for misbehaving: its connections should be closed. */
@@ -93,7 +95,7 @@ export class RingCore {
       onRefused: id => { this.#refuse(id) },
       onReadmitted: id => { init.onReadmitted?.(id) }
     })
-    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => view.get(id)?.weight === 0, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
+    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => view.get(id)?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, makeOffers: init.makeOffers, onProgress: init.onHandOver })
@@ -370,7 +372,9 @@ export class RingPeers extends GroupRing implements Peers {
   }
 
   takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
-    return this.#init.coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
+    const { coherence } = this.#init
+    coherence.onTakeOver()
+    return coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
   }
 
   hearAll (): Promise<boolean> {

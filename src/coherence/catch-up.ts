@@ -23,6 +23,8 @@ export interface CatchUpInit {
   network: Pick<Others, 'peer' | 'endLeases'>
   groups: ReadonlyMap<string, Forgetful>
   recent: RecentRemovals
+  /** Peer ids of the members, and of the peers that members name as present but that have not spoken yet. */
+  named: () => readonly string[]
   /** Takes in what was missed. */
   learn: (missed: readonly Announced[], from: string) => void
   clock: Clock
@@ -41,6 +43,8 @@ export class CatchUp {
   #firstMetAt: number | undefined
   /** Who came soon after that one. At most MAX_MEMBERS. */
   readonly #companions = new Set<string>()
+  /** Whom this node knew of when it first took over a value; undefined = it has taken over none. */
+  #knownAtTakeOver: ReadonlySet<string> | undefined
   #drops = 0
 
   constructor (init: CatchUpInit) {
@@ -53,6 +57,7 @@ export class CatchUp {
     this.#droppedAt = -Infinity
     this.#firstMetAt = undefined
     this.#companions.clear()
+    this.#knownAtTakeOver = undefined
     this.#told.clear()
   }
 
@@ -71,6 +76,11 @@ export class CatchUp {
     const now = this.#init.clock.now()
     this.#firstMetAt ??= now
     if (now < this.#firstMetAt + COMPANY && this.#companions.size < MAX_MEMBERS) this.#companions.add(id)
+  }
+
+  /** This node is about to take over values from another member. */
+  onTakeOver (): void {
+    this.#knownAtTakeOver ??= new Set(this.#init.named())
   }
 
   /** How often everything was dropped: where that has changed, what was removed meanwhile is not known. */
@@ -113,11 +123,17 @@ export class CatchUp {
   #knownUntil (id: string): number {
     const now = this.#init.clock.now()
     const contactAt = this.#init.network.peer(id).lastContact ?? -Infinity
-    // 1. A and B are apart; 2. B removes a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B. Who was there
-    // from the beginning has told A as well
-    const isCompanion = now < (this.#firstMetAt ?? now) + COMPANY || this.#companions.has(id)
-    const at = contactAt >= this.#startedAt ? contactAt : isCompanion ? this.#startedAt : now - (REMOVALS_KEPT_FOR - MISSED_MARGIN)
+    const at = contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - (REMOVALS_KEPT_FOR - MISSED_MARGIN)
     return Math.max(at, this.#droppedAt)
+  }
+
+  /**
+   * Whether a peer belongs to the cluster that this node joined, and so has told its removals to the members whose values this node takes over. Any other peer is asked for
+   * all that it remembers: 1. A and B are apart; 2. B removes a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B, perhaps a second later.
+   */
+  #isCompanion (id: string, now: number): boolean {
+    if (this.#knownAtTakeOver?.has(id) === false) return false
+    return now < (this.#firstMetAt ?? now) + COMPANY || this.#companions.has(id)
   }
 
   /**

@@ -39,6 +39,8 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   onStandstill?: (elapsed: number) => void
   /** Whether a member has weight 0. @default none has */
   onlyAsks?: (id: string) => boolean
+  /** Peers that members name as present, but that have not spoken to this node yet. @default none */
+  strangers?: (() => readonly string[]) | undefined
   log: Logger
 }
 
@@ -77,7 +79,7 @@ export class Coherence {
     this.takeOverCheck = new TakeOverCheck({ ...init, recent: this.#recent })
     this.#coordinator = new Coordinator({ ...init, heardBy: id => this.takeOverCheck.heardBy(id), announcer: this.#announcer, removals: this.#removals, recent: this.#recent })
     this.#remover = new Remover({ ...init, isRunning: () => this.#isRunning, announcer: this.#announcer, coordinator: this.#coordinator })
-    this.#catchUp = new CatchUp({ ...init, recent: this.#recent, learn: (missed, from) => { this.#coordinator.learn(missed, from) } })
+    this.#catchUp = new CatchUp({ ...init, recent: this.#recent, named: () => [...init.ring.others(), ...init.strangers?.() ?? []], learn: (missed, from) => { this.#coordinator.learn(missed, from) } })
     this.#reunion = new Reunion({ ...init, catchUp: this.#catchUp, isRunning: () => this.#isRunning })
     this.standing = new Standing({
       clock,
@@ -165,6 +167,11 @@ export class Coherence {
   /** See {@link CatchUp.holdSince}. */
   holdSince (elapsed: number): void {
     this.#catchUp.holdSince(elapsed)
+  }
+
+  /** See {@link CatchUp.onTakeOver}. */
+  onTakeOver (): void {
+    this.#catchUp.onTakeOver()
   }
 
   /** A peer begins to ask: it is answered when this resolves, not at all when it rejects. */

@@ -78,6 +78,11 @@ export class Membership {
     return this.#self
   }
 
+  /** Peers that members name as present, but that have not spoken to this node yet. */
+  get strangers (): string[] {
+    return this.#strangers.ids
+  }
+
   /** @param addresses - where this node listens, known only now */
   start (addresses: readonly string[]): void {
     this.#isRunning = true

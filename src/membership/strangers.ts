@@ -56,6 +56,10 @@ export class Strangers {
     return this.#waiting.size
   }
 
+  get ids (): string[] {
+    return [...this.#waiting.keys()]
+  }
+
   /** The addresses at which a stranger may be. Those that most informants name come first, so that a lie does not hide a peer that exists. */
   addressesOf (id: string): readonly string[] {
     const said = new Map<string, number>()

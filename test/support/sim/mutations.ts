@@ -25,6 +25,7 @@ import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
 import { oldBehindFirewalls } from './behind-firewalls.js'
+import { oldAtHeir } from './heir-apart.js'
 import { oldFromLastToHear } from './last-to-hear.js'
 import { oldAfterLateClear } from './late-clear.js'
 import { oldBesideUnmet } from './never-met.js'
@@ -254,6 +255,7 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', from: 440, apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },
   // one run in ten thousand
   { name: 'newcomers are told nothing by the members that know them', story: oldAtNewcomer, apply: () => patch(Coordinator, 'joined', () => nothing) },
+  { name: 'a newcomer that has taken over values asks a stranger only for the time since its own start', story: oldAtHeir, apply: () => patch(CatchUp, 'onTakeOver', () => nothing) },
   { name: 'who hears late that a group was cleared does not tell all others', story: oldAfterLateClear, apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL) },
   // one run in several hundred; members that others lead to hear of removals all the same, so that has to be out, too
   { name: 'what was held before the ring changed is held on to', from: 5_000, apply: () => all(patch(GroupMemory<unknown>, 'reassign', () => nothing), patch(Coherence, 'onGivenUp', () => nothing), patch(Relay, 'open', () => () => Promise.reject(new Error('no')))) }

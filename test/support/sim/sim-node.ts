@@ -121,6 +121,7 @@ export class SimNode implements Host {
       onRing: () => { network.disturbed() },
       takePlace: isUnnamed && !onlyAsks ? place => this.membership.take(place) : undefined,
       makeOffers: (other, offers, onTaken, signal) => this.transport.offer(other, offers, onTaken, signal),
+      strangers: () => this.membership.strangers,
       onNameChecked: () => {},
       onHandOver: ({ reason, offered, taken, isDone }) => { if (isDone) trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`) },
       network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.2.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }

@@ -57,6 +57,7 @@ class Successor {
     const coherence = {
       standing: { until: Infinity, suspendFor: (work: () => Promise<void>) => work() },
       takeOverCheck: new TakeOverCheck({ network, recent: this.#recent, clock, log: fakeLog() }),
+      onTakeOver: () => {},
       knows: (ticket: Ticket) => this.#known.has(ticket),
       hearFrom: async (id: string, elapsed: number) => {
         this.asked.push([id, elapsed])

@@ -15,7 +15,7 @@ function start (): { clock: FakeClock, network: FakeNetwork, groups: { g: FakeGr
   const learnt: string[] = []
   const recent = new RecentRemovals()
   const learn = (missed: readonly Announced[]): void => { learnt.push(...missed.map(({ removal }) => textOf(removal))) }
-  return { clock, network, groups, learnt, recent, catchUp: new CatchUp({ network, groups: new Map(Object.entries(groups)), recent, learn, clock, log: fakeLog() }) }
+  return { clock, network, groups, learnt, recent, catchUp: new CatchUp({ named: () => ['b', 'c'], network, groups: new Map(Object.entries(groups)), recent, learn, clock, log: fakeLog() }) }
 }
 
 describe('catching up with a member', () => {
@@ -74,6 +74,20 @@ describe('catching up with a member', () => {
     await catchUp.with('b')
     await catchUp.with('c')
     expect(network.done).to.deep.equal([`catch-up b ${2 * LEASE}`, `catch-up c ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
+  })
+
+  it('asks a peer that nobody had named when it took over values for all that is remembered, however soon they meet', async () => {
+    const { clock, network, catchUp } = start()
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(100)
+    await catchUp.with('before')
+    catchUp.onTakeOver()
+    for (const id of ['c', 'after']) {
+      catchUp.onJoin(id)
+      await catchUp.with(id)
+    }
+    expect(network.done).to.deep.equal(['catch-up before 100', 'catch-up c 100', `catch-up after ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
   })
 
   it('asks for all the time without contact although it has dropped everything meanwhile: what it took over since may be older', async () => {
