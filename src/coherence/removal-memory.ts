@@ -13,6 +13,11 @@ const FIRST_SIZE = 64
 /** In place of the number of a note. */
 const NONE = -1
 const NO_TICKETS: readonly Ticket[] = []
+/**
+ * The part of a full log that stays where the process has stood still lately; else it is half. 1. A serverless function wakes, and learns of more removals than half a log holds;
+ * 2. its log is full, and some of those go with the older half; 3. a store asks what it has missed, is told "all", and drops everything.
+ */
+const KEPT_AFTER_STANDSTILL = 63 / 64
 
 export interface WideRemoval { readonly ago: number, readonly removal: Exclude<Removal, { kind: 'keys' }> }
 
@@ -41,8 +46,10 @@ export class RemovalLog {
     this.#count(announced.removal, 1)
     // many at once: taking the first off an array moves all the others
     const oldest = now - REMOVALS_KEPT_FOR
-    if (!this.#fits(1)) this.#dropWhile(() => !this.#fits(0.5))
-    else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) this.#dropWhile(({ at }) => at < oldest)
+    if (!this.#fits(1)) {
+      const kept = this.#mayAge() ? 0.5 : KEPT_AFTER_STANDSTILL
+      this.#dropWhile(() => !this.#fits(kept))
+    } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) this.#dropWhile(({ at }) => at < oldest)
   }
 
   /** The oldest, and the next one, and so on. */

@@ -1,7 +1,8 @@
 // In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever they do, the store keeps its values.
 
 import { expect } from 'chai'
-import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { ConnectionLostError } from '../../src/errors.js'
 import { Verdicts } from '../../src/membership/verdicts.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
@@ -19,6 +20,11 @@ async function filled (count: 1 | 2): Promise<{ cluster: CalmCluster, store: Sim
   return { cluster, store, first, second }
 }
 
+/** Keys that have no values. */
+function absent (prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+}
+
 describe('a store keeps its values when a function wakes', () => {
   it('that has heard of a removal before it was frozen for long, and knows of another one before the store asks it', async () => {
     const { cluster, store, first } = await filled(1)
@@ -33,6 +39,27 @@ describe('a store keeps its values when a function wakes', () => {
     await cluster.run(SETTLED)
     expect([store.sees(), store.group.stats().items]).to.deep.equal([first.sees(), KEYS.length])
   })
+
+  for (const share of [0.55, 0.95]) {
+    const count = Math.round(share * MAX_LOGGED_REMOVALS)
+    it(`that learns of ${count} removals, which its log has no room for beside the older ones`, async () => {
+      const { cluster, store, first } = await filled(1)
+      await cluster.done(store.group.removeMany(absent('before', MAX_LOGGED_REMOVALS / 2)))
+      await cluster.run(SETTLED)
+      first.freeze()
+      await cluster.run(2 * REMOVALS_KEPT_FOR)
+      // the store forgets the older ones with the first of these
+      await cluster.done(store.group.removeMany(absent('meanwhile', count)))
+      await cluster.run(SETTLED)
+      first.thaw('timers first')
+      await cluster.run(SETTLED, () => first.core.coherence.heardOf().removals.some(({ removal }) => removal.kind === 'keys' && removal.keys.includes(`meanwhile${count - 1}`)))
+      // the store asks with each new stream: this time certainly after the function has learnt them
+      first.core.network.peer(store.id).endStreams(new ConnectionLostError('the cable was cut'))
+      await cluster.done(first.core.network.peer(store.id).connect())
+      await cluster.run(2 * SETTLED)
+      expect([store.sees(), first.core.coherence.drops, store.group.stats().items]).to.deep.equal([first.sees(), 0, KEYS.length])
+    })
+  }
 
   it('that tells of another one, which is still frozen', async () => {
     const { cluster, store, first, second } = await filled(2)
