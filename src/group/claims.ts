@@ -8,9 +8,9 @@
 
 import { AbortError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { Entry } from '../cache/entry.js'
-import { untilNextRound } from '../clock.js'
-import { MAX_ASKED } from '../constants.js'
-import { GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
+import { pause, untilNextRound } from '../clock.js'
+import { CONNECT_PAUSE, MAX_ASKED } from '../constants.js'
+import { ConnectionLostError, GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
 import { NUMBERED_CLAIM, SETTLE } from '../wire/messages.js'
 import { oldAt } from './other-loaders.js'
@@ -59,9 +59,12 @@ export const UNCLAIMED: Held = { owner: '', id: undefined }
 /** The protocol from which on an odd number of a claim says that there is an old value. */
 const OLD_IN_CLAIM = { minor: 2 } as const
 
+/** How often a member asks for a claim that it may have been given, to give it back. */
+const GIVE_BACK_TRIES = 5
+
 type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 
-/** Claims that this process has asked other members for. */
+/** Claims that this process has asked for. */
 let claimsAsked = 0
 
 export class Claims<V> {
@@ -179,19 +182,42 @@ export class Claims<V> {
     this.#claiming++
     try {
       for (let asked = 1; ; asked++) {
+        const number = ++claimsAsked
         try {
-          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number: ++claimsAsked })
+          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number })
           return id === 0 ? undefined : { owner, id }
         } catch (err) {
           if (!peers.isOpen) throw new NotStartedError(`group ${name}: the node was stopped`)
           log('a key could not be claimed - %e', err)
           const next = asked < MAX_ASKED ? this.#inPlaceOf(owner, key, err) : undefined
-          if (next === undefined) return { owner, id: undefined }
+          if (next === undefined) {
+            if (err instanceof ConnectionLostError) void this.#giveBack(owner, key, number)
+            return { owner, id: undefined }
+          }
           owner = next
         }
       }
     } finally {
       this.#claiming--
+    }
+  }
+
+  /**
+   * 1. The owner gives a claim; 2. its answer is lost with the stream, and so is the next one; 3. the caller goes on without a claim; 4. all others would wait for that
+   * claim until `loadTimeout`. So this member asks for it again, and ends it. No caller waits for that. Never rejects.
+   */
+  async #giveBack (owner: string, key: string, number: number): Promise<void> {
+    const { name, peers, clock, log } = this.#init
+    // the owner ends the claims of a member that it has lost
+    for (let tries = 1; tries <= GIVE_BACK_TRIES && peers.isOpen && peers.members.includes(owner); tries++) {
+      try {
+        const id = await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number })
+        if (id !== 0) await this.end({ owner, id })
+        return
+      } catch (err) {
+        log('a claim whose answer was lost could not be given back - %e', err)
+      }
+      await pause(clock, tries * CONNECT_PAUSE)
     }
   }
 

@@ -2,6 +2,8 @@
 
 import { expect } from 'chai'
 import { ConnectionLostError } from '../../src/errors.js'
+import { Claims } from '../../src/group/claims.js'
+import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { Claim } from '../../src/index.js'
 import type { Versioned } from '../support/sim/origin.js'
@@ -37,6 +39,35 @@ describe('a claim that waits for another one, in virtual time', () => {
     await cluster.done(next)
     expect(cluster.now - releasedAt).to.be.at.most(MOMENT)
   })
+
+  for (const losses of [2, 4]) {
+    it(`is given soon, though the answer to that other one was lost ${losses} times`, async () => {
+      const cluster = new CalmCluster(SEED, {}, 'callers')
+      const [owner, first, second] = cluster.nodes
+      cluster.start(owner, first, second)
+      await cluster.run(WARM_UP)
+      const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
+      let lost = 0
+      const restore = patch(Claims<unknown>, 'grant', grant => async function (this: Claims<unknown>, key, holder, stream, number) {
+        const id = await grant.call(this, key, holder, stream, number)
+        if (holder === first.id && lost < losses) {
+          lost++
+          owner.core.network.peer(holder).endStreams(new ConnectionLostError('the cable was cut'))
+        }
+        return id
+      })
+      try {
+        const claim = await cluster.done(claimed(first, key))
+        claim.release()
+        const releasedAt = cluster.now
+        await cluster.done(claimed(second, key))
+        expect(lost).to.equal(losses)
+        expect(cluster.now - releasedAt).to.be.at.most(losses * MOMENT)
+      } finally {
+        restore()
+      }
+    })
+  }
 
   it('is given by the new owner of the key, to one at a time', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
