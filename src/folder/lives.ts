@@ -182,6 +182,8 @@ export class Removed {
  * member that reaches both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
  */
 function mayHaveMissed (life: EndedLife, { by, ago }: KnownRemoval): boolean {
+  // however old the removal is, and though that costs sound values: 1. B removes a key while A is apart; 2. C starts, and takes the value over from A, which leaves;
+  // 3. C stops before B has told it of the removal; 4. B stops
   if (by.ended >= life.ended || life.others.includes(by.id) || lostBefore(life, by) !== undefined) return true
   const unmet = unmetSince(life, by)
   // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may be days old

@@ -89,6 +89,14 @@ describe('removals that others heard of', () => {
     expect(has('g', 'k', [], [], ended('a', 1, 6, { lost: [['b', 1]] }))).to.equal(true)
   })
 
+  it('concern what a process had that ended first, also those from long before it began: it may have taken over an older value', () => {
+    const before = new Removed([ended('b', 1, 5, { removals, removedAgo: [HOUR, HOUR, HOUR] })])
+    for (const lives of [['1.b'], []]) {
+      const life = ended('a', 2, 4, { met: { since: { time: 2_000, uptime: 2_000 }, lives } })
+      expect(before.has('g', { key: 'k', tags: [] }, life, new Set())).to.equal(true)
+    }
+  })
+
   it('concern what a process had that never met the other one, but for those from before it began', () => {
     const life = ended('a', 4, 900, { met: { since: { time: 4_000, uptime: 4_000 }, lives: [] } })
     for (const [ago, expected] of [[1_000 + MISSED_MARGIN, true], [1_001 + MISSED_MARGIN, false]] as const) {
