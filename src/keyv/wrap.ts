@@ -56,7 +56,7 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
     const turn = await group.claim(name).catch(() => undefined)
     try {
       const found = await look()
-      if (found !== undefined && found.expires !== old?.expires) return found.value as T
+      if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value as T
       // an old value stays for the others until there is a new one
       const begun = found === undefined ? await begin() : undefined
       try {

@@ -205,6 +205,12 @@ describe('groupcache/keyv', () => {
         expect(count.most).to.equal(1)
       })
 
+      it('runs a function once for the cluster where the value never expires', async () => {
+        const keyvs = pair('lasting')
+        const count = counted(100)
+        expect(await Promise.all(keyvs.map(async keyv => await wrap(keyv, 'k', count.make)))).to.deep.equal([1, 1])
+      })
+
       it('does not keep what it began to make before the key was removed or set', async () => {
         const [a, b] = pair('outdated')
         const during = async (change: () => Promise<unknown>, options?: WrapOptions): Promise<unknown> => {
@@ -251,10 +257,13 @@ describe('groupcache/keyv', () => {
 
       it('has the next one run its own when a function fails', async () => {
         const [a, b] = pair('failing')
+        const begun = Promise.withResolvers<void>()
         const failing = rejection(wrap(a, 'k', async () => {
+          begun.resolve()
           await new Promise(resolve => setTimeout(resolve, 50))
           throw new Error('the database is down')
         }))
+        await begun.promise
         const other = wrap(b, 'k', () => 'made')
         expect((await failing).message).to.equal('the database is down')
         expect(await other).to.equal('made')
