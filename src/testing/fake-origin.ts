@@ -123,13 +123,16 @@ export class FakeOrigin<V> {
 
   #outcome (key: string): () => V {
     const failure = this.#failures.get(key)
-    if (failure === undefined) {
+    if (failure !== undefined) {
+      if (--failure.left === 0) this.#failures.delete(key)
+      return () => { throw failure.error }
+    }
+    try {
       const value = this.#values.has(key) ? this.#values.get(key) as V : this.#value(key)
       return () => value
+    } catch (err) {
+      return () => { throw err }
     }
-    if (--failure.left === 0) this.#failures.delete(key)
-
-    return () => { throw failure.error }
   }
 }
 

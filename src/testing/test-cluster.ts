@@ -289,8 +289,14 @@ export class TestCluster implements AsyncDisposable {
   async #build (member: TestMemberOptions, side: number): Promise<TestNode> {
     const index = this.#nodes.length
     const node = await TestNode.build({ index, side, network: this.#network, cluster: this.#options, member, names: this.live.map(i => this.#nodes[i]?.cache.name) })
-    for (const { name, optionsOf, handles } of this.#groups) handles.push(node.cache.group(name, optionsOf(index)))
-    this.#options.setup?.(node.cache, index)
+    try {
+      for (const { name, optionsOf, handles } of this.#groups) handles.push(node.cache.group(name, optionsOf(index)))
+      this.#options.setup?.(node.cache, index)
+    } catch (err) {
+      // the next node gets this index
+      for (const { handles } of this.#groups) handles.length = index
+      throw err
+    }
     this.#nodes.push(node)
     return node
   }

@@ -202,6 +202,19 @@ describe('a test cluster', () => {
     expect((await group?.get(cluster.keyOwnedBy(1))) === large).to.equal(true)
   })
 
+  it('keeps each group at the index of its node when a node could not be added', async () => {
+    let isBroken = false
+    await start(1, { setup: () => { if (isBroken) throw new Error('broken') } })
+    const groups = cluster.group('g', { load: createFakeOrigin().load })
+    isBroken = true
+    expect((await rejection(cluster.add())).message).to.equal('broken')
+    isBroken = false
+    await cluster.add()
+    await cluster.settled()
+    const key = cluster.keyOwnedBy(1)
+    expect([groups.length, await groups[1]?.get(key)]).to.deep.equal([2, `value of ${key}`])
+  })
+
   it('lets a name be taken by one after the other, and not by two', async () => {
     await start(2)
     expect((await rejection(cluster.add({ name: 'n1' }))).message).to.equal('name: expected a name that no live node has, got "n1"')
@@ -413,6 +426,16 @@ describe('a fake origin', () => {
     await again.reached
     expect(origin.loading).to.equal(1)
     again.release()
+  })
+
+  it('holds the load of a key that does not exist, too', async () => {
+    const origin = createFakeOrigin({ value: key => { throw new Error(`no ${key}`) } })
+    const held = origin.hold('k')
+    const failure = rejection(origin.load('k'))
+    expect(origin.loading).to.equal(1)
+    await held.reached
+    held.release()
+    expect((await failure).message).to.equal('no k')
   })
 
   it('refuses options that are none', () => {
