@@ -11,7 +11,7 @@ import type { Others } from '../peer/port.js'
 import type { Ring } from './network.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Milliseconds until a member is told again that could not be. */
+/** Milliseconds to wait before telling a member again after a failed attempt. */
 const RETRY_PAUSE = 200
 
 export interface AnnouncerInit {
@@ -24,7 +24,7 @@ export interface AnnouncerInit {
 export class Announcer {
   readonly #init: AnnouncerInit
   #ringChangedAt = -Infinity
-  /** The member whose loss was all there was to that change. */
+  /** The lost member, if its loss was the only cause of the last ring change. */
   #lost: string | undefined
   /** When the ring last changed for another reason. */
   #otherChangeAt = -Infinity
@@ -33,14 +33,14 @@ export class Announcer {
     this.#init = init
   }
 
-  /** @param lost - the member whose loss is all that has changed */
+  /** @param lost - the member that left, if nothing else has changed */
   onRingChange (lost?: string): void {
     if (lost === undefined || lost !== this.#lost) this.#otherChangeAt = this.#ringChangedAt
     this.#ringChangedAt = this.#init.clock.now()
     this.#lost = lost
   }
 
-  /** Members, and whoever else may have a copy of this node's. */
+  /** Returns the peers to tell: the other members, and any other peer that may hold a copy of this node's values. */
   audience (except?: string): Set<string> {
     const { ring, network } = this.#init
     const audience = new Set([...ring.others(), ...network.holders().keys()])
@@ -50,9 +50,9 @@ export class Announcer {
   }
 
   /**
-   * Resolves when each has confirmed, or cannot have a running lease any more.
+   * Tells the peers of a removal. Resolves when each peer has confirmed, or cannot have a running lease any more.
    *
-   * @returns those that have confirmed, or that are gone for certain
+   * @returns the peers that have confirmed, or that are gone for certain
    */
   async tell (ids: Iterable<string>, ticket: Ticket, removal: Removal): Promise<string[]> {
     const told = [...ids]
@@ -64,8 +64,8 @@ export class Announcer {
     const { network, clock, log } = this.#init
     const toldAt = clock.now()
     if (await this.#confirmation(id, ticket, removal)) return true
-    // 1. its lease is running; 2. it asks for something and is answered; 3. that would be contact, and renew
-    // the lease. So nothing is answered any more; a new stream begins with what was missed.
+    // 1. The peer's lease is running; 2. the peer asks for something and gets an answer; 3. that contact would renew
+    // the lease. So this node answers nothing more on the old streams; a new stream begins with a catch-up.
     const end = this.#leaseEnd(id)
     log('%s did not confirm a removal; waiting for its lease to end', id)
     network.peer(id).avoid(new ConnectionLostError('a removal was not confirmed'), toldAt)
@@ -73,7 +73,7 @@ export class Announcer {
     return false
   }
 
-  /** A stream may break under it, so that one failure says nothing. Who turns out to be dead has confirmed; who was found dead before may have been started anew. */
+  /** Tells a peer, and retries, because a stream may just have broken. A dead peer counts as having confirmed, but is tried first: it may have restarted since it was found dead. */
   async #confirmation (id: string, ticket: Ticket, removal: Removal): Promise<boolean> {
     const { network, clock, log } = this.#init
     const start = clock.now()
@@ -90,12 +90,12 @@ export class Announcer {
     }
   }
 
-  /** Waits for as long as the member is in touch. @returns undefined when it is not any more */
+  /** Waits for `told` as long as the member is in touch, INVALIDATION_TIMEOUT at most. @returns undefined when the wait ends first */
   async #whileInTouch (id: string, start: number, told: Promise<boolean>): Promise<boolean | undefined> {
     const { network, clock } = this.#init
     for (;;) {
       const now = clock.now()
-      // it may have to be connected to first; if it is frozen for longer, it asks what it missed before it answers anything
+      // the member gets MAX_STANDSTILL, as connecting may take time; a member that is frozen for longer asks what it missed before it answers anything
       const patience = now < start + MAX_STANDSTILL ? start + MAX_STANDSTILL : Math.max(this.#leaseEnd(id), network.peer(id).lease?.until ?? -Infinity)
       const left = Math.min(start + INVALIDATION_TIMEOUT, patience) - now
       if (left <= 0) return undefined
@@ -105,9 +105,9 @@ export class Announcer {
   }
 
   /**
-   * When the member's copies are dead by themselves. Not only those that this node knows of: 1. the owner
-   * grants a lease; 2. it dies, and this node owns the key; 3. the holder, in touch with the dead one
-   * until then, is cut off from this node. Its copy lives for a lease from 2. The dead one itself has none of those.
+   * Returns when the member's copies expire by themselves, including copies that this node does not know of: 1. the owner
+   * grants a lease; 2. the owner dies, and this node owns the key; 3. the holder, in touch with the dead owner until then,
+   * is cut off from this node. Its copy lives for one lease after step 2. The lost owner itself holds no such copies.
    */
   #leaseEnd (id: string): number {
     const changedAt = this.#lost === id ? this.#otherChangeAt : this.#ringChangedAt
@@ -115,7 +115,7 @@ export class Announcer {
   }
 }
 
-/** Two sets of members have the same digest when they are the same, but for a chance of 2⁻³². */
+/** Equal sets of members have the same digest. Different sets collide with a chance of 2⁻³². */
 export function digestOf (ids: Iterable<string>): number {
   let sum = 0
   for (const id of ids) sum = (sum + hash32(id)) >>> 0

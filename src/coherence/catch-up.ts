@@ -1,5 +1,5 @@
-// A member that was out of touch with another one is told by it which removals it missed, before it
-// answers it anything: after a partition, after a freeze, and when the two first meet.
+// A member that was out of touch with a peer asks that peer which removals it missed, before it answers
+// any of the peer's gets: after a partition, after a freeze, and when the two first meet.
 
 import { pause, within } from '../clock.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, MISSED_MARGIN, REJOIN_TIME, REMOVALS_KEPT_FOR } from '../constants.js'
@@ -12,11 +12,11 @@ import type { Forgetful, Ring } from './network.js'
 import type { RecentRemovals } from './removal-memory.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Milliseconds in which a node that has met one member meets those who are there. */
+/** Milliseconds that a node needs, after meeting its first member, to meet the rest of that cluster. */
 const COMPANY = 2 * LEASE
-/** Milliseconds until a member is asked again that could not be. */
+/** Milliseconds to wait before asking a member again after a failed attempt. */
 const RETRY_PAUSE = 200
-/** And until a member is asked again that is back. */
+/** Milliseconds between the background attempts to catch up with a member that could not be asked. */
 const CATCH_UP_PAUSE = 500
 
 export interface CatchUpInit {
@@ -25,7 +25,7 @@ export interface CatchUpInit {
   recent: RecentRemovals
   /** Peer ids of the members, and of the peers that members name as present but that have not spoken yet. */
   named: () => readonly string[]
-  /** Takes in what was missed. */
+  /** Applies the missed removals. */
   learn: (missed: readonly Announced[], from: string) => void
   clock: Clock
   log: Logger
@@ -34,16 +34,16 @@ export interface CatchUpInit {
 export class CatchUp {
   readonly #init: CatchUpInit
   readonly #underWay = new Map<string, Promise<void>>()
-  /** Members that have said what this node missed. */
+  /** The members that have told this node which removals it missed. */
   readonly #told = new Set<string>()
   #startedAt = 0
-  /** When everything was dropped because too much was missed; −Infinity = not since the start. */
+  /** When this node last dropped everything because a peer's log did not reach back far enough; −Infinity = not since the start. */
   #droppedAt = -Infinity
-  /** When the first member came: before that there was nobody to take anything over from. */
+  /** When this node met its first member. Before that, it had nobody to take values over from. */
   #firstMetAt: number | undefined
-  /** Who came soon after that one. At most MAX_MEMBERS. */
+  /** The members that joined within COMPANY of the first member. At most MAX_MEMBERS. */
   readonly #companions = new Set<string>()
-  /** Whom this node knew of when it first took over a value; undefined = it has taken over none. */
+  /** The peers that this node knew of when it first took over a value; undefined = it has taken over none. */
   #knownAtTakeOver: ReadonlySet<string> | undefined
   #drops = 0
 
@@ -61,12 +61,12 @@ export class CatchUp {
     this.#told.clear()
   }
 
-  /** This node has values that are so old. Members that it meets from now on tell what they removed since. */
+  /** Notes that this node holds values that are `elapsed` milliseconds old. Members that it meets from now on are asked for the removals since then. */
   holdSince (elapsed: number): void {
     this.#startedAt = Math.min(this.#startedAt, this.#init.clock.now() - elapsed)
   }
 
-  /** When everything was dropped last: removals before that may have been missed. */
+  /** When this node last dropped everything because a peer's log was too short. It may have missed removals before that. */
   get droppedAt (): number {
     return this.#droppedAt
   }
@@ -83,12 +83,12 @@ export class CatchUp {
     this.#knownAtTakeOver ??= new Set(this.#init.named())
   }
 
-  /** How often everything was dropped: where that has changed, what was removed meanwhile is not known. */
+  /** How often this node has dropped everything. If the count has changed, this node does not know what was removed meanwhile. */
   get drops (): number {
     return this.#drops
   }
 
-  /** With one peer, for all the time without contact. Rejects when it does not answer. */
+  /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
   with (id: string): Promise<void> {
     const underWay = this.#underWay.get(id)
     if (underWay !== undefined) return underWay
@@ -98,18 +98,18 @@ export class CatchUp {
     return work
   }
 
-  /** Whether each of these has said what this node missed. */
+  /** Whether each of these peers has told this node what it missed. */
   isToldBy (ids: readonly string[]): boolean {
     return ids.every(id => this.#told.has(id))
   }
 
-  /** Whether a peer has said what this node missed, and is in touch since: it lets no removal count as done without this node for MAX_STANDSTILL. */
+  /** Whether a peer has told this node what it missed, and was in touch lately. Such a peer waits MAX_STANDSTILL for this node before it completes a removal without it. */
   isUpToDateWith (id: string): boolean {
     const { network, clock } = this.#init
     return this.#told.has(id) && clock.now() < (network.peer(id).lastContact ?? -Infinity) + MAX_STANDSTILL / 2
   }
 
-  /** Asks those of them that have not said it. Never rejects. */
+  /** Catches up with each of these peers that has not yet told this node what it missed. Never rejects. */
   async hear (ids: readonly string[]): Promise<void> {
     await Promise.allSettled(ids.filter(id => !this.#told.has(id)).map(id => this.with(id)))
   }
@@ -119,7 +119,7 @@ export class CatchUp {
     this.#told.delete(id)
   }
 
-  /** {@link Clock.now} up to which nothing that a peer knows of can have been missed. */
+  /** Returns the {@link Clock.now} until which this node has missed no removal that the peer knows of. */
   #knownUntil (id: string): number {
     const now = this.#init.clock.now()
     const contactAt = this.#init.network.peer(id).lastContact ?? -Infinity
@@ -137,9 +137,9 @@ export class CatchUp {
   }
 
   /**
-   * With one peer, for the last `elapsed` milliseconds, again and again while it cannot be asked: 1. this process is frozen;
-   * 2. the peer gives it up, and cuts their connections; 3. this one wakes, and asks on what is left of them. Rejects when
-   * that took CATCH_UP_TIMEOUT, or when the peer is gone.
+   * Like {@link after}, but retries while the peer cannot be asked: 1. this process is frozen; 2. the peer gives it up,
+   * and cuts their connections; 3. this process wakes, and asks on the dead connections. Rejects after
+   * CATCH_UP_TIMEOUT, or when the peer is gone.
    */
   async insist (id: string, elapsed: number): Promise<void> {
     const { clock, network, log } = this.#init
@@ -157,31 +157,31 @@ export class CatchUp {
     }
   }
 
-  /** With one peer, for the last `elapsed` milliseconds. Rejects when it does not answer. */
+  /** Catches up with a peer on the last `elapsed` milliseconds. Rejects when the peer does not answer. */
   async after (id: string, elapsed: number, timeout = CATCH_UP_TIMEOUT): Promise<void> {
     const { clock, network } = this.#init
     const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => {
       throw new PeerUnreachableError(id, `it did not say within ${Math.round(timeout)} ms what was missed`)
     })
     if (missed === 'all') {
-      // it says so for some seconds more, and of what was removed since then this node was told
+      // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was told of every removal since
       if (Math.max(elapsed, clock.now() - this.#droppedAt) < MAX_STANDSTILL) return
       this.dropAll()
-      // there would be no end to it otherwise
+      // later catch-ups start here; otherwise each would get 'all' again
       this.#droppedAt = clock.now()
       return
     }
     this.#init.learn(missed, id)
   }
 
-  /** More was missed than anybody knows. */
+  /** Drops all values, because nobody can tell this node what it missed. */
   dropAll (): void {
     const { groups, network, recent, clock, log } = this.#init
     log('dropping everything: too much was missed')
     this.#drops++
     for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
     recent.lose(clock.now())
-    // nor is it known which copies the others should not have any more
+    // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }
 }
@@ -195,16 +195,16 @@ export interface ReunionInit {
   log: Logger
 }
 
-/** How asking one of them ended. One that is gone tells nothing, and takes what only it knew with it. */
+/** The result of asking one member. A member that is gone tells nothing, and removals that only it knew of are lost. */
 type Outcome = 'told' | 'gone' | 'unreachable'
 
 /**
- * What this process asks the others when it comes back: it was frozen, or given up by them, or a member that it had lost is there again. It answers
- * nothing from memory meanwhile, and drops everything where nobody can tell what it missed.
+ * Catches up when this process was frozen, when the others had given it up, or when a lost member is back. Meanwhile this process answers
+ * nothing from memory. It drops everything if nobody can tell it what it missed.
  */
 export class Reunion {
   readonly #init: ReunionInit
-  /** Members that this process stays in touch with, having been frozen, and how long. */
+  /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #touchUntil = new Map<string, number>()
   /** When the last of the other members was lost. */
   #aloneSince = -Infinity
@@ -219,11 +219,11 @@ export class Reunion {
     if (ring.others().length === 0) this.#aloneSince = clock.now()
   }
 
-  /** This process stood still for so many milliseconds. */
+  /** Catches up after this process stood still for `elapsed` milliseconds. */
   async afterStandstill (elapsed: number): Promise<void> {
     const { ring, catchUp, clock } = this.#init
     const members = ring.others()
-    // the goodbye of the last one was among what had come meanwhile
+    // the last member's goodbye arrived during the standstill, so nobody is left to ask
     if (members.length === 0 && clock.now() - this.#aloneSince <= elapsed) catchUp.dropAll()
     await this.#askEach(members, async id => {
       await catchUp.insist(id, elapsed)
@@ -231,23 +231,23 @@ export class Reunion {
     })
   }
 
-  /** The others had given this process up. */
+  /** Catches up after the others had given this process up. */
   async afterGivenUp (): Promise<void> {
     const { ring, catchUp } = this.#init
     await this.#askEach(ring.others(), id => catchUp.with(id))
   }
 
-  /** A member is back. @param onlyAsks - it has no keys: where it cannot be asked, all is as if it were still away, and it is asked before it gets an answer */
+  /** Catches up with a member that is back. @param onlyAsks - the member owns no keys: if it cannot be asked, this node drops nothing, as if it were still away, and catches up before answering it */
   async with (id: string, onlyAsks = false): Promise<void> {
-    // what only it knew has gone with it
+    // if the member is gone, the removals that only it knew of are lost with it
     if (await this.#isCaughtUpWith(id) || this.#init.network.peer(id).isGone) return
     if (!onlyAsks) this.#init.catchUp.dropAll()
     void this.#keepCatchingUpWith(id)
   }
 
   /**
-   * Everything is dropped where one cannot be asked, and where nobody is left to ask: 1. this process is frozen; 2. others join, and remove what it
-   * has; 3. all that it knew end; 4. it wakes, and has not met the others yet.
+   * Drops everything if a member cannot be asked, or if all members are gone: 1. this process is frozen; 2. new members join, and remove values that it
+   * holds; 3. all members that it knew stop; 4. it wakes, and has not met the new members yet.
    */
   async #askEach (ids: readonly string[], ask: (id: string) => Promise<void>): Promise<void> {
     const outcomes = await Promise.all(ids.map(id => this.#ask(id, ask)))
@@ -268,8 +268,8 @@ export class Reunion {
   }
 
   /**
-   * 1. A member gives this process up while it is frozen; 2. this one wakes, and asks what it missed; 3. something is removed
-   * before it is a member again to that one. It is told, as whoever was in touch a lease ago.
+   * Pings a member for REJOIN_TIME: 1. the member gives this process up while it is frozen; 2. this process wakes, and asks what it missed; 3. a key is removed
+   * before that member has it on its ring again. The pings get this process told, like any peer that was in touch within the last lease.
    */
   async #stayInTouchWith (id: string): Promise<void> {
     const { network, clock, log } = this.#init
@@ -285,8 +285,8 @@ export class Reunion {
   }
 
   /**
-   * It may be a while before that member can be reached from here. What is taken from others meanwhile may be
-   * old, if they have not caught up either.
+   * Retries until the member answers or leaves, which may take a while. Values that this node takes from other members meanwhile may be
+   * old, if those members have not caught up either.
    */
   async #keepCatchingUpWith (id: string): Promise<void> {
     do {

@@ -1,5 +1,5 @@
-// Keeps what members hold of each other's values coherent: the removals of this node's callers, its
-// part in those of others, and what it has to know before it may answer from memory.
+// Keeps the members' copies of each other's values coherent. Runs the removals of this node's callers, does this node's
+// part in the removals of other members, and catches up before this node may answer from memory.
 
 import { NotStartedError } from '@libp2p/interface'
 import { pause, within } from '../clock.js'
@@ -21,9 +21,9 @@ import type { CoordinatorInit } from './coordinator.js'
 import type { Forgetful, Ring } from './network.js'
 import type { WideRemoval } from './removal-memory.js'
 
-/** Milliseconds until members are asked again that have not said what this node missed. */
+/** Milliseconds to wait before asking members again that have not told this node what it missed. */
 const RETRY_PAUSE = 200
-/** Milliseconds that gets wait for a member of weight 0 that is back: a serverless function may be frozen again already, and one wakes all the time. */
+/** Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the time, and may be frozen again already. */
 const ASKER_PATIENCE = 300
 
 export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
@@ -35,7 +35,7 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   clock: Clock
   /** From 0 to 1, as Math.random. */
   random: () => number
-  /** This process stood still for so many milliseconds: the others may have given it up. */
+  /** Called after this process stood still for `elapsed` milliseconds: the others may have given it up. */
   onStandstill?: (elapsed: number) => void
   /** Whether a member has weight 0. @default none has */
   onlyAsks?: (id: string) => boolean
@@ -47,7 +47,7 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
 export class Coherence {
   readonly standing: Standing
   readonly takeOverCheck: TakeOverCheck
-  /** What this node was told of. */
+  /** The recent removals that this node has heard of. */
   readonly #recent = new RecentRemovals()
   readonly #init: CoherenceInit
   readonly #removals: RemovalLog
@@ -60,13 +60,13 @@ export class Coherence {
   readonly #lost = new Set<string>()
   #isRunning = false
   /**
-   * When this process last woke. 1. It logs a removal, and is frozen for an hour; 2. it wakes, logs another one, and forgets the first; 3. a member asks what it has missed in
-   * that hour and some seconds before; 4. this process cannot say, and that member drops everything. So the log does not age for a while.
+   * When this process last woke. The log does not age for a while after that: 1. this process logs a removal, and is frozen for an hour; 2. it wakes, logs another removal, and
+   * forgets the first; 3. a member asks what it missed in that hour and some seconds before; 4. this process cannot say, and that member drops everything.
    */
   #wokenAt = -Infinity
   /**
-   * Rejects each removal under way when the node stops: what is pending then is not known to be done. Not one promise that they
-   * all wait for: it would keep something of each of them for as long as the node runs.
+   * A reject function for each removal under way. Stopping the node calls them, because those removals may not be complete. One shared promise
+   * would leak: it would keep a reaction for each removal for as long as the node runs.
    */
   readonly #underWay = new Set<(err: Error) => void>()
   #stoppedWith: Error | undefined
@@ -119,7 +119,7 @@ export class Coherence {
     await this.#until(signal, removal, isOver => this.#remover.remove(removal, isOver))
   }
 
-  /** As {@link remove}, with a new value in its place. @param wait - 'owner': for that one alone, not for the others @throws OwnerUnreachableError */
+  /** Like {@link remove}, but stores a new value. @param wait - 'owner' = wait only for the owner, not for the other members @throws OwnerUnreachableError */
   async set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
     const removal: Removal = { kind: 'keys', group: replacement.group, keys: [replacement.key] }
     await this.#until(signal, removal, isOver => this.#remover.set(replacement, wait, isOver))
@@ -139,7 +139,7 @@ export class Coherence {
     await this.#unlessOverdue(ticket, replacement, hop, () => this.#coordinator.store(ticket, replacement, hop))
   }
 
-  /** A member that was frozen asks first whether others have seen to it meanwhile: then, or if nobody can say, it would store an old value. */
+  /** Runs `store`. A member that was frozen catches up first, and only removes the key if it was set or removed meanwhile, or if nobody can say: the value may be old. */
   #unlessOverdue<T> (ticket: Ticket, replacement: Replacement, hop: Hop, store: () => Promise<T>): Promise<T | number> {
     const { drops } = this.#catchUp
     const { group, key, tags } = replacement
@@ -158,7 +158,7 @@ export class Coherence {
     return this.#removals.missedIn(elapsed)
   }
 
-  /** What this node has heard of removals, for processes that begin when it is gone. */
+  /** Returns this node's log of removals, for processes that start after it has stopped. */
   heardOf (): ReturnType<RemovalLog['all']> {
     const heard = this.#removals.all()
     return { ...heard, completeFor: Math.min(heard.completeFor, this.#init.clock.now() - this.#catchUp.droppedAt) }
@@ -174,12 +174,12 @@ export class Coherence {
     this.#catchUp.onTakeOver()
   }
 
-  /** A peer begins to ask: it is answered when this resolves, not at all when it rejects. */
+  /** Catches up with a peer that begins to ask. This node answers the peer once this resolves, and not at all if it rejects. */
   onPeer (id: string): Promise<void> {
     return this.#catchUp.with(id)
   }
 
-  /** Hears from a member what was removed in so many milliseconds. @returns false = it does not remember all of it; undefined = it does not answer */
+  /** Asks a member for the removals of the last `elapsed` milliseconds, and applies them. @returns false = the member does not remember them all; undefined = it does not answer */
   async hearFrom (id: string, elapsed: number, timeout = TAKE_OVER_TIMEOUT): Promise<boolean | undefined> {
     const { network, clock, log } = this.#init
     try {
@@ -189,26 +189,26 @@ export class Coherence {
       return true
     } catch (err) {
       log('%s did not say what was removed - %e', id, err)
-      // what only it knew is gone with it
+      // if the member is gone, the removals that only it knew of are lost with it
       return network.peer(id).isGone ? true : undefined
     }
   }
 
   /**
-   * Whether each member has said what this node missed. Until then it takes nothing over: 1. a key is set; 2. this node joins, and the owner brings it the new value; 3. another member
-   * tells of what was set, and this node forgets the value.
+   * Whether each member has told this node what it missed. Until then this node takes nothing over: 1. a key is set; 2. this node joins, and the owner brings it the new value;
+   * 3. another member reports that set as a missed removal, and this node forgets the value.
    */
   get isToldAll (): boolean {
     return this.#catchUp.isToldBy(this.#init.ring.others())
   }
 
-  /** Resolves when that is so, or some of them do not say it in time. */
+  /** Resolves when {@link isToldAll} holds, a member fails to answer, or TAKE_OVER_TIMEOUT has passed. */
   async toldAll (): Promise<void> {
     const { ring, clock } = this.#init
     if (!this.isToldAll) await within(clock, TAKE_OVER_TIMEOUT, this.#catchUp.hear(ring.others()), () => {})
   }
 
-  /** Resolves when all members have said what this node missed. @returns false = some did not in {@link LEASE} */
+  /** Resolves when all members have told this node what it missed. @returns false = some did not within {@link LEASE}, or the node has stopped */
   async mayTakeOver (): Promise<boolean> {
     const { clock } = this.#init
     const end = clock.now() + LEASE
@@ -227,7 +227,7 @@ export class Coherence {
     return this.#coordinator.knows(ticket)
   }
 
-  /** Another number than before means that all this node had was dropped. */
+  /** How often this node has dropped all its values. */
   get drops (): number {
     return this.#catchUp.drops
   }
@@ -237,9 +237,9 @@ export class Coherence {
     return this.#removals.wide(most)
   }
 
-  // ---- what becomes of the ring ----
+  // ---- changes of the ring ----
 
-  /** @param lost - the member whose loss is all that has changed */
+  /** @param lost - the member that left, if nothing else has changed */
   onRingChange (lost?: string): void {
     this.#announcer.onRingChange(lost)
     this.#coordinator.onRingChange()
@@ -267,14 +267,14 @@ export class Coherence {
   }
 
   /**
-   * 1. This process is starved of the CPU: its event loop turns, but what others ask it is answered too late; 2. they give it up, and
-   * remove what it still has; 3. it hears of 2., and contradicts. Before it does, it answers no more from memory until it knows what it missed.
+   * 1. This process is starved of CPU: its event loop turns, but it answers the others too late; 2. they give it up, and remove values that it
+   * still holds; 3. it hears of step 2, and contradicts. From just before that, it answers nothing from memory until it knows what it missed.
    */
   onGivenUp (): void {
     if (this.#isRunning) void this.standing.suspendFor(() => this.#reunion.afterGivenUp())
   }
 
-  /** 1. this process was frozen, and given up by the others; 2. it removes, by its old ring, what others own now. So it asks them first. */
+  /** Catches up before `work` if needed: 1. this process was frozen, and the others gave it up; 2. it would use its old ring to remove keys that others own now. */
   async #inGoodStanding<T> (work: () => Promise<T>): Promise<T> {
     if (this.#init.clock.now() >= this.standing.until) await this.standing.regain()
     return work()
@@ -290,7 +290,7 @@ export class Coherence {
       const done = this.#inGoodStanding(() => work(() => isOver || !this.#isRunning))
       await Promise.race([done, ended.promise])
     } catch (err) {
-      // the copies here are gone in any case
+      // even if the removal fails, this node forgets its own copies
       this.#init.groups.get(removal.group)?.forget(removal)
       throw err
     } finally {

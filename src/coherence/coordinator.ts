@@ -3,8 +3,8 @@
 //   remover ── REMOVE ──► owner: 1. forgets   2. FORGET ──► everybody else   3. all confirmed ──► DONE
 //
 // The owner forgets first: from then on it answers with values whose load began after the removal, so
-// whoever forgets after it cannot get the old one back. It does not matter who owns the key in whose
-// view: each who is told makes sure that whom it would itself ask is told as well, before it confirms.
+// a member that forgets later cannot get the old value back. Members need not agree on the owner:
+// before a member confirms, it makes sure that the member which it would ask for the key is told as well.
 
 import { INVALIDATION_TIMEOUT, LEASE } from '../constants.js'
 import { ConnectionLostError } from '../errors.js'
@@ -20,11 +20,11 @@ import type { Others } from '../peer/port.js'
 import type { Forgetful, Ring, Told } from './network.js'
 import type { RemovalPart, RecentRemovals, RemovalLog } from './removal-memory.js'
 
-/** Removals that a member hears of at once, from which on it asks the others before it tells them. */
+/** A member that hears of this many removals at once asks the others what they have heard before it tells them. */
 const MANY = 100
 
 export interface CoordinatorInit {
-  /** What a member has heard of; nothing where it does not say. */
+  /** Asks a member which removals it has heard of; undefined if it does not answer. */
   heardBy: TakeOverCheck['heardBy']
   ring: Ring
   network: Others
@@ -45,7 +45,7 @@ export class Coordinator {
   readonly #underWay = new Set<Announced>()
   /** Members that have joined in the last {@link LEASE}, and when. */
   readonly #newcomers = new Map<string, number>()
-  /** By the ticket of a set that is under way, its second copy. */
+  /** For each set under way, by ticket: resolves when the value has its second copy. */
   readonly #copying = new Map<Ticket, Promise<void>>()
 
   constructor (init: CoordinatorInit) {
@@ -54,8 +54,8 @@ export class Coordinator {
   }
 
   /**
-   * Removals that are under way count as later than the change: 1. this member forgets a key; 2. it owns it from now on, and asks the former
-   * owner; 3. that one forgets.
+   * Notes the removals under way as later than the ring change: 1. this member forgets a key; 2. it becomes the key's owner, and asks the former
+   * owner for the value; 3. only then does the former owner forget.
    */
   onRingChange (): void {
     const { recent, clock } = this.#init
@@ -64,7 +64,7 @@ export class Coordinator {
 
   /** A member has joined: the others may not have heard of it yet. */
   joined (id: string): void {
-    // who joined long ago is forgotten
+    // the call drops members that joined long ago
     this.#joinedLately()
     this.#newcomers.set(id, this.#init.clock.now())
   }
@@ -74,7 +74,7 @@ export class Coordinator {
     return this.#tickets.has(ticket)
   }
 
-  /** On behalf of a remover, as the owner. @returns the digest of the members that have confirmed; 0 = cannot say */
+  /** Runs a removal as the owner, for a remover. @returns the digest of the members that have confirmed; 0 = unknown */
   remove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     // the remover asks again when the stream broke before it had its answer
     const underWay = this.#tickets.workOn(ticket)
@@ -104,7 +104,7 @@ export class Coordinator {
     }), 'replacement')
   }
 
-  /** As {@link set}, but resolves when the value is stored, and its second copy. Who asked for that goes on with the removal, and hears what becomes of it. */
+  /** Like {@link set}, but resolves once the value and its second copy are stored. The caller follows up with a removal, and learns the outcome from that. */
   async store (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<void> {
     const told = this.set(ticket, replacement, hop)
     if (this.#tickets.part(ticket) === 'replacement') {
@@ -114,19 +114,19 @@ export class Coordinator {
     } else await told
   }
 
-  /** On behalf of whoever coordinates the removal. Resolves when it may count on this member. */
+  /** Does this member's part in a removal that `from` coordinates. Resolves when this member may confirm. */
   async forget (from: string, ticket: Ticket, removal: Removal): Promise<void> {
     const { announcer } = this.#init
     const others = this.#answerers(removal, from)
     if (this.#tickets.part(ticket) !== 'replacement') this.#forgetHere(ticket, removal, others === undefined ? 'members and holders' : 'members')
-    // who coordinates waits for us, and we may be waiting for it: a second time nobody is waited for
+    // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is told a second time waits for nobody
     if (this.#tickets.has(ticket)) return
     const work = this.#noting(ticket, removal, () => others === undefined ? this.#tellAll(ticket, removal, from) : announcer.tell(others, ticket, removal).then(() => 0), from)
     this.#tickets.add(ticket, work)
     await work
   }
 
-  /** Removals that this member hears of late, in their order. @param from - who tells of them */
+  /** Applies removals that this member hears of late, in their order. @param from - the member that reports them */
   learn (missed: readonly Announced[], from: string): void {
     const { ring, groups, removals } = this.#init
     const tell = this.#toldLate(missed.length)
@@ -152,7 +152,7 @@ export class Coordinator {
     if (ofAll.length > 0) for (const id of ring.others()) if (id !== from) void this.#tellUnheard(id, ofAll)
   }
 
-  /** Each member owns some of the keys that a tag has, or a group: those that missed a removal as well may be asked for what it removed. */
+  /** Passes removals of a tag or a group on to a member that missed them too. Every member owns some of their keys, and may be asked for the removed values. */
   async #tellUnheard (id: string, missed: readonly Announced[]): Promise<void> {
     const { announcer, heardBy } = this.#init
     const heard = await heardBy(id)
@@ -160,9 +160,9 @@ export class Coordinator {
   }
 
   /**
-   * Whom this member would ask for the keys if not `from`: 1. A and B missed a removal; 2. B hears of it, and who told it dies; 3. A, who owns
-   * the key then, never hears of it. And, where that is this member, who took copies from it meanwhile: 1. A has caught up; 2. it asks this member, which
-   * has not, and keeps a copy; 3. this one catches up.
+   * Returns the peers to tell of a missed removal. First, the members that this member would ask for the keys if not `from`: 1. A and B missed a removal; 2. B hears of it, and
+   * the member that told B dies; 3. A, now the key's owner, never hears of it. Second, if this member would answer itself, the peers that took copies from it meanwhile:
+   * 1. A has caught up; 2. A asks this member, which has not, and keeps a copy; 3. this member catches up.
    */
   #toBeToldLate (removal: Removal, from: string): Set<string> {
     const { ring, network, groups } = this.#init
@@ -171,7 +171,7 @@ export class Coordinator {
     return owners.has(ring.self) && groups.get(removal.group)?.hasAnswered === true ? new Set([...owners, ...network.holders().keys()]) : owners
   }
 
-  /** Where many removals are heard of at once, as by a member that joins, most of the others have heard of them as well: they are asked first. */
+  /** Returns a function that passes on a missed removal. If there are many, as after a join, most members know them already, so it first asks each member what it has heard. */
   #toldLate (count: number): (ids: ReadonlySet<string>, announced: Announced) => Promise<unknown> {
     const { announcer, heardBy, ring } = this.#init
     if (count < MANY) return (ids, { ticket, removal }) => announcer.tell(ids, ticket, removal)
@@ -179,7 +179,7 @@ export class Coordinator {
     return (ids, { ticket, removal }) => Promise.all([...ids].map(async id => {
       const asking = asked.get(id) ?? heardBy(id)
       asked.set(id, asking)
-      // who has a copy of this member's has to forget it all the same
+      // a peer with a copy from this member has to forget it, even if it has heard of the removal
       const isTheirs = removal.kind === 'keys' && removal.keys.every(key => ring.owner(key, removal.group) !== ring.self)
       if (isTheirs && (await asking)?.hasAll([ticket]) === true) return
       await announcer.tell([id], ticket, removal)
@@ -187,13 +187,13 @@ export class Coordinator {
   }
 
   /**
-   * 1. The value lies on its way to us, or we are frozen; 2. another owner stores it, and everybody forgets the old one;
-   * 3. it is removed; 4. it comes to us. But if it has not been removed since we heard of it, that owner may have died.
+   * Whether a set comes too late to be stored: 1. the value is on its way here, or this member is frozen; 2. another owner stores it, and everybody forgets the old value;
+   * 3. the key is removed; 4. the value arrives here. Without a removal since this member heard of the set, the value is still stored: the other owner may have died.
    */
   #isOverdue (ticket: Ticket, { group, key, tags }: Replacement): boolean {
     const part = this.#tickets.part(ticket)
     if (part === undefined) return false
-    // heard of late, what came after it may have been heard of before
+    // if this member heard of the set late, it may have logged later removals before it
     return part === 'missed' || this.#init.removals.hasSince(ticket, removal => removal.group === group && concerns(removal, key, tags))
   }
 
@@ -205,7 +205,7 @@ export class Coordinator {
   async #remove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     const { ring, network } = this.#init
     if (removal.kind !== 'keys' || hop === 'forwarded') return this.#coordinate(ticket, removal)
-    // the remover's ring is another one than ours: our owners are told, once, and it had better tell its members itself
+    // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so that the remover tells its members itself
     const elsewhere = groupByOwner(removal.keys, key => ring.owner(key, removal.group))
     elsewhere.delete(ring.self)
     const [digest] = await Promise.all([
@@ -215,7 +215,7 @@ export class Coordinator {
     return elsewhere.size === 0 ? digest : 0
   }
 
-  /** @param then - what is done when the value is forgotten here; its promise is waited for as well */
+  /** @param then - runs once this member has forgotten the value; the removal also waits for its promise */
   #coordinate (ticket: Ticket, removal: Removal, then: () => Promise<void> | undefined = () => undefined): Promise<number> {
     return this.#noting(ticket, removal, () => {
       this.#forgetHere(ticket, removal, 'members and holders')
@@ -225,7 +225,7 @@ export class Coordinator {
     })
   }
 
-  /** @param from - who has told this member, and had forgotten by then */
+  /** Runs `work`, and counts the removal as under way until it ends. @param from - the member that told this member; it had already forgotten the value */
   async #noting (ticket: Ticket, removal: Removal, work: () => Promise<number>, from?: string): Promise<number> {
     const { ring, groups, recent, clock } = this.#init
     const announced = { ticket, removal }
@@ -247,12 +247,12 @@ export class Coordinator {
     return digestOf([ring.self, ...ring.others().filter(id => id === except || confirmed.has(id))])
   }
 
-  /** @param told - who is told of it, by us or by whoever coordinates it */
+  /** @param told - which peers are told of the removal, by this member or by the coordinator */
   #forgetHere (ticket: Ticket, removal: Removal, told: Told): void {
     const { ring, network, groups, removals, recent, clock } = this.#init
     recent.note(removal, ticket, clock.now())
     if (this.#tickets.has(ticket)) {
-      // 1. we forget; 2. who is the owner to us has not yet, and gives us a copy; 3. it has, and tells us. What was loaded or set here since 1. stays
+      // 1. this member forgets; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner forgets, and tells it. Values loaded or set here since step 1 stay
       groups.get(removal.group)?.forgetCopies(removal)
       return
     }
@@ -262,11 +262,11 @@ export class Coordinator {
   }
 
   /**
-   * Whom this member has to tell in its turn, being told by `from`. Newcomers as well: 1. one has loaded a key while it was alone; 2. it meets this member; 3. the key's owner,
-   * which has not heard of it, removes the key.
+   * Returns the members that this member has to tell when `from` tells it of a removal. They include newcomers: 1. a newcomer has loaded a key while it was alone; 2. it meets
+   * this member; 3. the key's owner, which has not heard of the newcomer, removes the key.
    *
-   * @returns the owners in its own view, whom it would ask for the values; undefined = all: it is one
-   * itself, or was until a moment ago, so the others may have copies from it
+   * @returns the newcomers, and the owners on this member's ring; undefined = everybody, because others may have copies from this member:
+   * it owns some of the keys, or did until a moment ago
    */
   #answerers (removal: Removal, from: string): string[] | undefined {
     const { ring, ownedLately } = this.#init
@@ -286,7 +286,7 @@ export class Coordinator {
   }
 }
 
-/** Values that were set here, as another member tells of them: those that it knows to have been removed after that, and this member before. */
+/** Finds values that were set here too late: another member's log has a removal after the set, but this member logged that removal before the set. */
 class LateSets {
   readonly #removals: RemovalLog
   readonly #tickets: Pick<Tickets, 'undo'>
@@ -305,7 +305,7 @@ class LateSets {
     for (const key of namesOf(removal)) ofGroup.set(key, ticket)
   }
 
-  /** The keys whose values may be from before a removal that the other member tells of next. This notes each set that it names, and names none twice: by then the key may have a newer value. */
+  /** Returns the keys whose values may be older than the next removal in the other member's log. Returns each set only once: later the key may have a newer value. */
   removedBy ({ ticket, removal }: Announced): string[] {
     const sets = this.#sets.get(removal.group)
     if (sets === undefined) return []
@@ -322,8 +322,8 @@ class LateSets {
 }
 
 /**
- * Ends the streams to those who are not told of a removal: 1. B takes us for a member, we do not; 2. a key is removed: B is not told; 3. B is on our ring, and
- * counts on having been.
+ * Ends the streams to peers that are not told of a removal: 1. B has this node on its ring, but is not on this node's ring; 2. a key is removed, and B is not told; 3. B joins
+ * this node's ring, and assumes that it was told of every removal.
  */
 export function partWithUntold (ring: Pick<Ring, 'has'>, network: Pick<Others, 'asked' | 'holders'>, told: Told): void {
   const strangers = network.asked().filter(({ id }) => !ring.has(id))
@@ -334,7 +334,7 @@ export function partWithUntold (ring: Pick<Ring, 'has'>, network: Pick<Others, '
   }
 }
 
-/** Keys nobody owns are left out. */
+/** Groups keys by owner, and leaves out keys that have none. */
 export function groupByOwner (keys: readonly string[], ownerOf: (key: string) => string | undefined): Map<string, string[]> {
   const groups = new Map<string, string[]>()
   for (const key of keys) {

@@ -1,5 +1,5 @@
-// What a member remembers of removals: which there were, for members that missed them; when a key was last removed, for values that
-// are taken over; and which it has worked on, so that it works on each once however it hears of it.
+// What a member remembers of removals. RemovalLog lists them for members that missed them. RecentRemovals knows when a key was last removed,
+// to check values that are taken over. Tickets makes the member work on each removal once, however often it hears of it.
 
 import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../constants.js'
 import { hash32 } from '../ring/hash-ring.js'
@@ -10,12 +10,12 @@ import type { Clock } from '../clock.js'
 import type { Announced, Removal, Ticket } from '../wire/removal.js'
 
 const FIRST_SIZE = 64
-/** In place of the number of a note. */
+/** The note number that means "no note". */
 const NONE = -1
 const NO_TICKETS: readonly Ticket[] = []
 /**
- * The part of a full log that stays where the process has stood still lately; else it is half. 1. A serverless function wakes, and learns of more removals than half a log holds;
- * 2. its log is full, and some of those go with the older half; 3. a store asks what it has missed, is told "all", and drops everything.
+ * The part of a full log that is kept if the process stood still lately; otherwise half is kept. 1. A serverless function wakes, and learns of more removals than half a log holds;
+ * 2. its log is full, and some of these removals go with the older half; 3. a store asks what it has missed, is told "all", and drops everything.
  */
 const KEPT_AFTER_STANDSTILL = 63 / 64
 
@@ -23,14 +23,14 @@ export interface WideRemoval { readonly ago: number, readonly removal: Exclude<R
 
 interface Logged { readonly at: number, readonly announced: Announced }
 
-/** What was removed lately, for those who were not there. Bounded: who missed more than it holds drops everything. */
+/** The recent removals, for members that missed them. The log is bounded: a member that missed more than it holds drops everything. */
 export class RemovalLog {
   readonly #clock: Clock
   readonly #entries: Logged[] = []
-  /** Keys and tags in it, and the bytes of their text. */
+  /** How many keys and tags the log holds, and the bytes of their text. */
   #names = 0
   #bytes = 0
-  /** When the newest removal was logged that is missing; undefined = none is. */
+  /** When the newest of the dropped removals was logged; undefined = none was dropped. */
   #droppedUntil: number | undefined
   readonly #mayAge: () => boolean
 
@@ -44,7 +44,7 @@ export class RemovalLog {
     const now = this.#clock.now()
     this.#entries.push({ at: now, announced })
     this.#count(announced.removal, 1)
-    // many at once: taking the first off an array moves all the others
+    // drops many entries at once, because taking the first off an array moves all the others
     const oldest = now - REMOVALS_KEPT_FOR
     if (!this.#fits(1)) {
       const kept = this.#mayAge() ? 0.5 : KEPT_AFTER_STANDSTILL
@@ -52,7 +52,7 @@ export class RemovalLog {
     } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) this.#dropWhile(({ at }) => at < oldest)
   }
 
-  /** The oldest, and the next one, and so on. */
+  /** Drops entries, oldest first, as long as `isToGo` holds. */
   #dropWhile (isToGo: (oldest: Logged) => boolean): void {
     let count = 0
     for (let oldest = this.#entries[0]; oldest !== undefined && isToGo(oldest); oldest = this.#entries[++count]) {
@@ -84,28 +84,27 @@ export class RemovalLog {
     return found
   }
 
-  /** All that is remembered, the latest last; how many milliseconds ago each was heard of; and for how many that is all there was. */
+  /** Returns all logged removals, the latest last; how many milliseconds ago this node heard of each; and for how many milliseconds back the log is complete. */
   all (): { removals: readonly Announced[], removedAgo: readonly number[], completeFor: number } {
     const now = this.#clock.now()
     return { removals: this.#entries.map(({ announced }) => announced), removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)), completeFor: now - (this.#droppedUntil ?? -Infinity) }
   }
 
-  /** Where each removal is in the order in which they were logged here. */
+  /** Returns the position of each removal in this log, by ticket. */
   order (): ReadonlyMap<Ticket, number> {
     return new Map(this.#entries.map(({ announced: { ticket } }, i) => [ticket, i]))
   }
 
-  /** Whether a removal was logged after that one, for all that is known. */
+  /** Whether a removal that matches `isSuch` was logged after `ticket`. Also true if `ticket` is not in the log. */
   hasSince (ticket: Ticket, isSuch: (removal: Removal) => boolean): boolean {
     const at = this.#entries.findLastIndex(({ announced }) => announced.ticket === ticket)
     return at === -1 || this.#entries.slice(at + 1).some(({ announced }) => isSuch(announced.removal))
   }
 
   /**
-   * What a member may have missed that was last in touch `elapsed` milliseconds ago. A duration, because
-   * clocks need not agree. Two leases more: 1. a removal is logged, and the member told; 2. it does not
-   * hear it, but is in touch otherwise; 3. after a lease at the most it is cut off, and measures from
-   * there. The other lease is for the time that all this takes to travel.
+   * Returns what a member may have missed if it was last in touch `elapsed` milliseconds ago: a duration, because clocks need not agree.
+   * Looks back two leases further: 1. a removal is logged, and the member is told; 2. the member does not hear that, but stays in touch
+   * otherwise; 3. after a lease at most it is cut off, and measures from there. The second lease covers the time that messages travel.
    */
   missedIn (elapsed: number): Announced[] | 'all' {
     const since = this.#clock.now() - elapsed - MISSED_MARGIN
@@ -116,20 +115,20 @@ export class RemovalLog {
   }
 }
 
-/** What was removed when, as far as this node was told: what was somewhere else before then is not taken from there. */
+/** When each key, tag and group was removed, as far as this node was told. This node does not take over a value that another member has held since before its removal. */
 export class RecentRemovals {
-  /** When a removal of something was last under way here, by what it hashes to. Where two are taken for one, a value is loaded that could have been taken over. */
+  /** When a removal was last under way here, by the hash of its key, tag or group. After a hash collision, this node loads a value that it could have taken over. */
   #at = this.#none()
-  /** What was removed up to then is not known. */
+  /** This node does not know what was removed up to this time. */
   #unknownUntil = -Infinity
-  /** By slot of `#at`: the last of its notes, which are numbered. */
+  /** By slot of `#at`: the number of its latest note. A note records one removal of one key, tag or group. */
   #last = new Float64Array(FIRST_SIZE)
-  // by the number of a note, modulo their length: its ticket, its time, and the note before it of the same thing
+  // ring buffers, indexed by note number modulo their length: the note's ticket, its time, and the previous note for the same key, tag or group
   #tickets = new Float64Array(FIRST_SIZE)
   #times = new Float64Array(FIRST_SIZE)
   #before = new Float64Array(FIRST_SIZE)
   #notes = 0
-  /** The latest time of a note that another one was written over. */
+  /** The latest time of any note that was overwritten. */
   #overwrittenUntil = -Infinity
 
   /** To be called when a removal begins here, and when this node has done its part. */
@@ -142,7 +141,7 @@ export class RecentRemovals {
     this.#at.dropBefore(now - REMOVALS_KEPT_FOR)
   }
 
-  /** Removals were missed, and nobody can say which. */
+  /** Notes that this node missed removals, and nobody can say which. */
   lose (now: number): void {
     this.#unknownUntil = now
     this.#at = this.#none()
@@ -159,12 +158,12 @@ export class RecentRemovals {
     return Math.max(-Infinity, ...slots.map(slot => slot === undefined ? -Infinity : this.#at.at(slot)))
   }
 
-  /** Whether it is known which removals there were since then. */
+  /** Whether this node knows all removals since that time. */
   knowsSince (since: number): boolean {
     return this.#unknownUntil < since
   }
 
-  /** The removals since then that may have concerned the value which a key had, as far as they are known: the newest `most` by its name, by each tag, and of all of the group. */
+  /** Returns the known removals since `since` that may concern a key's value: the newest `most` each of the key, of each tag, and of the whole group. */
   newest (group: string, key: string, tags: readonly string[], since: number, most: number): readonly Ticket[] {
     if (this.#at.size === 0) return NO_TICKETS
     const found: Ticket[] = []
@@ -172,7 +171,7 @@ export class RecentRemovals {
     return found
   }
 
-  /** The newest removals since a time, `most` at the most, but for the first `told` notes; and how many notes there have been. */
+  /** Returns up to `most` of the newest removals since `since`, skipping the first `told` notes; and how many notes were ever written. */
   noted (told: number, since: number, most: number): { tickets: readonly Ticket[], count: number } {
     const tickets: Ticket[] = []
     const size = this.#times.length
@@ -180,7 +179,7 @@ export class RecentRemovals {
     return { tickets, count: this.#notes }
   }
 
-  /** Of the removals since then that may have concerned the value which a key had; undefined = there may be others. */
+  /** Returns the tickets of all removals since `since` that may concern a key's value; undefined = this node may not know them all. */
   tickets (group: string, key: string, tags: readonly string[], since: number): readonly Ticket[] | undefined {
     if (this.#unknownUntil >= since) return undefined
     if (this.#at.size === 0) return NO_TICKETS
@@ -188,7 +187,7 @@ export class RecentRemovals {
     return numbersOf(group, key, tags).every(number => this.#collect(number, since, found)) ? found : undefined
   }
 
-  /** @param most - that are to be in `found` @returns whether these are all */
+  /** Adds the tickets noted for a hash to `found`. @param most - the length at which `found` is full @returns false = a note that counts may have been overwritten */
   #collect (number: number, since: number, found: Ticket[], most = Infinity): boolean {
     const slot = this.#at.find(number)
     if (slot === undefined || this.#at.at(slot) < since) return true
@@ -233,7 +232,7 @@ export class RecentRemovals {
   }
 }
 
-/** What stands for each removal that may concern a value. */
+/** Returns the hashes under which removals of a value are noted: those of its group, its key and each tag. */
 function numbersOf (group: string, key: string, tags: readonly string[]): number[] {
   return [all(group), one('key', group, key), ...tags.map(tag => one('tag', group, tag))]
 }
@@ -242,23 +241,23 @@ function all (group: string): number {
   return numberOf(group, 0, 1)
 }
 
-/** A key and a tag of one name, and either in two groups, are not the same. */
+/** Hashes a key or a tag. A key and a tag of the same name hash differently, and so does one name in two groups. */
 function one (kind: 'key' | 'tag', group: string, name: string): number {
   const seed = kind === 'key' ? 2 : 4
   return numberOf(name, hash32(group, seed), hash32(group, seed + 1))
 }
 
-/** 53 bits. */
+/** Returns a hash of 53 bits. */
 function numberOf (text: string, seed: number, another: number): number {
   return hash32(text, seed) * 2 ** 21 + (hash32(text, another) >>> 11)
 }
 
-/** So long somebody may tell of a removal who has it in its log: it would be heard of anew, and logged anew, again and again. */
+/** Milliseconds that a ticket is kept: as long as a peer may report the removal from its log. Otherwise members would take it for new, and log it again and again. */
 const KEPT_FOR = REMOVALS_KEPT_FOR + MISSED_MARGIN
 
 /**
- * What this member's part in it was: it forgot; or it stored the new value, which it is not to forget on account of the
- * removal of the old one; or it heard of it from others, who had seen to it without this member.
+ * This member's part in a removal. 'removal': it forgot the value. 'replacement': it stored the new value, and must not forget that when it is told
+ * of the old value's removal. 'missed': it heard of the removal late, from others that had completed it without this member.
  */
 export type RemovalPart = typeof PARTS[number]
 const PARTS = ['removal', 'replacement', 'missed'] as const
@@ -266,13 +265,13 @@ const PARTS = ['removal', 'replacement', 'missed'] as const
 /** Removals that this member has worked on lately. */
 export class Tickets {
   readonly #clock: Clock
-  /** At most MAX_TICKETS: one that comes back after so many others is worked on once more, which does no harm. */
+  /** Holds at most MAX_TICKETS. A removal that comes back after so many others is worked on once more, which does no harm. */
   readonly #seen = new RecentNumbers(MAX_TICKETS, slot => { this.#underWay[slot] = undefined })
   // by slot
   #part = new Uint8Array(FIRST_SIZE)
   /** 1 = this member has forgotten the value that was set under the ticket. */
   #undone = new Uint8Array(FIRST_SIZE)
-  /** What came of the work; NaN = it is under way, or this member only had to forget. */
+  /** The digest that the work resolved with; NaN = the work is under way, or this member only had to forget. */
   #outcome = new Float64Array(FIRST_SIZE)
   readonly #underWay: Array<Promise<number> | undefined> = []
 
@@ -284,7 +283,7 @@ export class Tickets {
     return this.#seen.find(ticket) !== undefined
   }
 
-  /** What there is to wait for; undefined when this member only had to forget. */
+  /** Returns this member's work on a removal; undefined if the ticket is unknown, or this member only had to forget. */
   workOn (ticket: Ticket): Promise<number> | undefined {
     const slot = this.#seen.find(ticket)
     if (slot === undefined) return undefined
@@ -292,7 +291,7 @@ export class Tickets {
     return Number.isNaN(outcome) ? this.#underWay[slot] : Promise.resolve(outcome)
   }
 
-  /** Undefined = this member has not heard of it. */
+  /** Returns this member's part in a removal; undefined = it has not heard of the removal. */
   part (ticket: Ticket): RemovalPart | undefined {
     const slot = this.#seen.find(ticket)
     return slot === undefined ? undefined : PARTS[this.#part[slot] as number]
@@ -307,7 +306,7 @@ export class Tickets {
     return isNews
   }
 
-  /** @param work - if it fails, this member knows nothing of the removal any more: it may be tried again */
+  /** @param work - if it fails, this member forgets the ticket, so that the removal can be tried again */
   add (ticket: Ticket, work?: Promise<number>, part: RemovalPart = 'removal'): void {
     const now = this.#clock.now()
     this.#seen.dropBefore(now - KEPT_FOR)
@@ -317,7 +316,7 @@ export class Tickets {
     this.#undone[slot] = 0
     this.#outcome[slot] = NaN
     this.#underWay[slot] = work
-    // by then another ticket may be in that slot, or other work on this one under way
+    // when the work ends, the slot may hold another ticket, or newer work on this ticket
     work?.then(outcome => {
       if (this.#underWay[slot] !== work) return
       this.#outcome[slot] = outcome

@@ -1,4 +1,4 @@
-// Removals and replacements on behalf of callers of this node: finds who is to see to them, and keeps at it.
+// Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
 import { pause } from '../clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
@@ -16,7 +16,7 @@ import type { Message, Setting } from '../wire/messages.js'
 import type { Ring } from './network.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Between attempts to reach an owner that could not be. The ring may have another one then. */
+/** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
 
 export interface RemoverInit {
@@ -26,12 +26,12 @@ export interface RemoverInit {
   announcer: Announcer
   clock: Clock
   random: () => number
-  /** Whether this node takes part. */
+  /** Whether this node is running. */
   isRunning: () => boolean
   log: Logger
 }
 
-/** An attempt that may be made again: resolves with what is left to do, and who could not be reached. */
+/** The result of an attempt: the keys or members that are left to retry, and the error of each member that was not reached. */
 interface Left<T> { what: T[], unreached: Map<string, unknown> }
 
 export class Remover {
@@ -51,7 +51,7 @@ export class Remover {
     if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members: [...unreached.keys()].map(id => network.peer(id).peerId), cause: [...unreached.values()][0] })
   }
 
-  /** @throws OwnerUnreachableError; where only the value cannot get there, what was there before is gone */
+  /** @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first */
   async set (replacement: Replacement, wait: 'all' | 'owner', isStopped: () => boolean): Promise<void> {
     const { group, key } = replacement
     const ticket = this.#newTicket()
@@ -69,11 +69,11 @@ export class Remover {
     if (wait === 'owner') void this.#finish(ticket, removal)
   }
 
-  /** The owner has a new value, and is telling the others: hears that it has, or sees to it where it cannot. Never rejects. */
+  /** Follows up on a set that waited only for the owner: waits until the owner has told the others, or tells them if the owner cannot. Never rejects. */
   async #finish (ticket: Ticket, removal: Removal & { kind: 'keys' }): Promise<void> {
     const { ring, coordinator, isRunning, log } = this.#init
     try {
-      // in this tick: this process does not answer its callers with what they have replaced
+      // forgets in this tick, so that this process does not answer its callers with the value that they have replaced
       const here = coordinator.knows(ticket) ? undefined : coordinator.forget(ring.self, ticket, removal)
       const unreached = await this.#persist(removal.keys, keys => this.#removeAtOwner(ticket, { ...removal, keys }), () => !isRunning())
       await here
@@ -83,7 +83,7 @@ export class Remover {
     }
   }
 
-  /** Each owner its keys, in one frame; those that are left are tried again with the ring there is then. */
+  /** Sends each owner its keys, in batches. The caller retries the keys that are left, with the ring as it is by then. */
   async #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left<string>> {
     const { group } = whole
     const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) => chunks(owned).map(chunk => ({ owner, chunk })))
@@ -99,7 +99,7 @@ export class Remover {
     })
   }
 
-  /** Everybody has keys of its own, so everybody is an owner. Who is off the ring meanwhile has none any more. */
+  /** Returns an attempt to remove a tag or a group. Every member has keys of its own, so each acts as an owner. A member that has left the ring meanwhile has none, and is skipped. */
   #removeAt (ticket: Ticket, removal: Removal): (ids: readonly string[]) => Promise<Left<string>> {
     const { ring } = this.#init
     return async ids => merge(await Promise.all(ids.map(async id => {
@@ -109,9 +109,9 @@ export class Remover {
   }
 
   /**
-   * Whose process is gone holds nothing any more, nor does who lacks the group: its successor does it in its place.
+   * Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does the work instead.
    *
-   * @param work - for some of `what`
+   * @param work - asks one member, for all or a part of `what`
    */
   async #attempt (what: readonly string[], group: string, owner: string, work: (id: string, hop: Hop, what: readonly string[]) => Promise<void>, successor?: 'needs no successor'): Promise<Left<string>> {
     const { ring, network, log } = this.#init
@@ -123,7 +123,7 @@ export class Remover {
       if (!network.peer(owner).isGone && !(err instanceof GroupNotFoundError)) return { what: [...what], unreached: new Map([[owner, err]]) }
     }
     if (successor === 'needs no successor') return nothingLeft
-    // off the ring by now, it has no successor there but new owners in its place
+    // an owner that has left the ring by now has no successor there: its keys have new owners
     const isReplaced = (key: string): boolean => this.#ownerOf(key, group) !== owner
     const next = [
       ['owner', groupByOwner(what.filter(isReplaced), key => this.#ownerOf(key, group))],
@@ -133,7 +133,7 @@ export class Remover {
       try {
         await work(id, hop, keys).catch(async (err: unknown) => {
           if (!(err instanceof GroupNotFoundError)) throw err
-          // neither has the group, as in a deploy that brings it: this node has
+          // the successor lacks the group too, as during a deploy that introduces it; this node has the group
           await work(ring.self, 'forwarded', keys)
         })
         return nothingLeft
@@ -158,7 +158,7 @@ export class Remover {
     await (id === ring.self ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, id, { ticket, replacement, hop }))
   }
 
-  /** Where large packets to a member are lost, the first one that they reach is asked to pass the value on, as any member does that is taken for the owner. */
+  /** Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach, which forwards it to the owner like any misdirected set. */
   async #send<A> (message: Message<Setting, A>, id: string, question: Setting): Promise<A> {
     const { ring, network } = this.#init
     const sendTo = (member: string, hop: Hop): Promise<A> => network.peer(member).call(message, { ...question, hop }, { timeout: INVALIDATION_TIMEOUT })
@@ -175,21 +175,21 @@ export class Remover {
   }
 
   /**
-   * The owner's members are not ours: those that it knows nothing of, or could not reach, are told from here.
+   * Tells all members from here if the digests differ: the owner does not know some of this node's members, or could not reach them.
    *
-   * @param digest - of the members that have confirmed to the owner
+   * @param digest - the digest of the members that have confirmed to the owner
    */
   async #tellTheRest (owner: string, digest: number, ticket: Ticket, removal: Removal): Promise<void> {
     const { ring, announcer, coordinator } = this.#init
-    // as the owner this node has told all it knows of. But: 1. the owner tells this node; 2. it dies before it has told another one; 3. this node owns the key, and has told nobody
+    // as the owner, this node has told everybody, unless the digest is 0: 1. the owner tells this node; 2. it dies before it has told another member; 3. this node owns the key, and has told nobody
     if (owner === ring.self && digest !== 0) return
     const members = ring.others()
-    // no member of the owner's, this node is not told by it
+    // the owner does not tell this node if this node is not on its ring
     if (!coordinator.knows(ticket)) await coordinator.forget(ring.self, ticket, removal)
     if (digest !== digestOf([ring.self, ...members])) await announcer.tell(members, ticket, removal)
   }
 
-  /** @returns who could not be reached in all that time */
+  /** Repeats `attempt` for up to INVALIDATION_TIMEOUT. @returns the members that the last attempt did not reach */
   async #persist (what: readonly string[], attempt: (what: readonly string[]) => Promise<Left<string>>, isStopped: () => boolean): Promise<Map<string, unknown>> {
     const { clock } = this.#init
     const deadline = clock.now() + INVALIDATION_TIMEOUT

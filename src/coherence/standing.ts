@@ -1,4 +1,4 @@
-// Whether this process may answer from memory. One that was frozen may not: meanwhile the others may
+// Whether this process may answer from memory. A frozen process may not: meanwhile the others may
 // have given it up, put another owner in its place, and removed what it still has.
 
 import { LEASE, MAX_STANDSTILL } from '../constants.js'
@@ -6,21 +6,21 @@ import type { Clock, Timer } from '../clock.js'
 
 export interface StandingInit {
   clock: Clock
-  /** Asks the others what was missed in so many milliseconds. Never rejects: who cannot be asked has to be reckoned with. */
+  /** Asks the others what this process missed in the last `elapsed` milliseconds. Never rejects: it has to deal with unreachable members itself. */
   catchUp: (elapsed: number) => Promise<void>
-  /** It may not answer any more, and nobody may join what is on its way. */
+  /** Called when this process must stop answering from memory. No caller may join the gets and loads in progress then. */
   onLapse: () => void
 }
 
 export class Standing {
-  /** {@link Clock.now} up to which memory may be answered from: the one number that the read path compares. */
+  /** This process may answer from memory until this {@link Clock.now}. Each get compares this one number. */
   until = -Infinity
   /** How often this process had to ask what it missed. */
   lapses = 0
   readonly #init: StandingInit
   #timer: Timer | undefined
   #regaining: Promise<void> | undefined
-  /** Works that memory waits for. */
+  /** How many catch-ups must finish before this process may answer from memory again. */
   #pending = 0
   #isRunning = false
 
@@ -40,16 +40,16 @@ export class Standing {
     if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
   }
 
-  /** Resolves when memory may be answered from again. */
+  /** Resolves when this process may answer from memory again. */
   regain (): Promise<void> {
     if (this.#regaining !== undefined) return this.#regaining
     const elapsed = this.#init.clock.now() - (this.until - MAX_STANDSTILL)
     return this.#suspendFor(() => this.#init.catchUp(elapsed))
   }
 
-  /** Memory is not answered from until `work` is done, which never rejects. */
+  /** Stops answering from memory until `work` is done. `work` must not reject. */
   suspendFor (work: () => Promise<void>): Promise<void> {
-    // it was frozen, and this is the first to happen since
+    // this process was frozen, and nothing has noticed that yet
     if (this.#regaining === undefined && this.#init.clock.now() >= this.until) void this.regain()
     return this.#suspendFor(work)
   }
@@ -68,7 +68,7 @@ export class Standing {
     const { clock } = this.#init
     let since = clock.now()
     await work()
-    // frozen once more meanwhile: what was heard before is no news any more
+    // this process may have been frozen again meanwhile, so the answers that it got may be out of date
     while (clock.now() - since > LEASE) {
       const elapsed = clock.now() - since
       since = clock.now()

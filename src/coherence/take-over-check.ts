@@ -1,5 +1,5 @@
-// Whether the value that a former owner has may be taken over. Where this member knows of removals since the key changed hands, the
-// former owner has to have heard of each of them before it answers: then what it has came after them.
+// Decides whether this member may take over a former owner's value. If this member knows of removals since the key changed hands, the
+// former owner has to have heard of each of them before it answers: then its value is newer than those removals.
 //
 //   1. a key is set, and so its old value removed; 2. a member joins, and learns of that; 3. it owns the key, and comes for the new value
 
@@ -12,7 +12,7 @@ import type { Others } from '../peer/port.js'
 import type { RecentRemovals } from './removal-memory.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Whether the value with these tags may be taken over that came in answer to a question asked after this was given out. */
+/** Whether this node may take over a value with these tags. Valid only for a value that was requested after this function was returned. */
 export type MayTake = (tags: readonly string[]) => boolean
 
 export interface TakeOverCheckInit {
@@ -22,19 +22,19 @@ export interface TakeOverCheckInit {
   log: Logger
 }
 
-/** Members of whom it is remembered what they had heard of, 128 KiB each at the most. The others are asked again. */
+/** For how many members this node remembers which removals they had heard of, at most 128 KiB each. Other members are asked again. */
 const MAX_REMEMBERED = 64
 
-/** Removals of a value, by each of its names, that travel with its second copy. */
+/** How many removals travel with a value's second copy: this many each for its key, each tag and its group. */
 const TOLD_WITH_COPY = 32
 
-/** Removals that travel with many values, so that their frame is not cut: others would overtake it. */
+/** How many removals travel with a batch of values at most. More would split the frame, and other frames would overtake it. */
 const TOLD_WITH_ALL = 1_000
 
-/** Milliseconds between two times that one of them is asked: it may tell of thousands of removals. */
+/** Milliseconds between two questions to the same member, because an answer may list thousands of removals. */
 const ASKING_PAUSE = 200
 
-/** What a member had heard of when it was asked. */
+/** The removals that a member had heard of when it was asked. */
 export class Heard {
   readonly askedAt: number
   readonly #tickets: Float64Array
@@ -63,7 +63,7 @@ const NOTHING = new Heard(-Infinity, [])
 
 export class TakeOverCheck {
   readonly #init: TakeOverCheckInit
-  /** By member, the one asked last at the end. */
+  /** What each member had heard of. The member that answered last is at the end. */
   readonly #heard = new Map<string, Heard>()
   readonly #asking = new Map<string, Promise<Heard | undefined>>()
 
@@ -71,7 +71,7 @@ export class TakeOverCheck {
     this.#init = init
   }
 
-  /** @param movedAt - when the key went from that member to another one @param timeout - for it to say what it has heard of @param known - tags of the value, where it was seen before @returns nothing where it may have what was removed */
+  /** @param movedAt - when member `id` lost the key @param timeout - for its list of removals @param known - the value's tags, if seen before @returns undefined if its value may be a removed one */
   of (id: string, group: string, key: string, movedAt: number, timeout: number, known: readonly string[] = []): MayTake | undefined | Promise<MayTake | undefined> {
     const { recent } = this.#init
     // 1. this member confirms a removal; 2. the key is its own from now on; 3. the former owner, which has not heard yet, is asked for the value
@@ -81,44 +81,44 @@ export class TakeOverCheck {
     if (removed === undefined) return undefined
     const heard = this.#heard.get(id) ?? NOTHING
     if (heard.hasAll(removed)) return mayTake(heard)
-    // it had not heard of them then, and is not asked again for each key
+    // the member had not heard of these removals when last asked; do not ask it again for each key
     if (recent.lastOf(group, key, known) < heard.askedAt) return undefined
     return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, known, since))).then(heard => heard && mayTake(heard))
   }
 
-  /** What a member has heard of by now; nothing where it does not say. */
+  /** Asks a member which removals it has heard of by now; undefined if it does not answer. */
   heardBy (id: string): Promise<Heard | undefined> {
     return this.#ask(id, this.#init.clock.now())
   }
 
-  // ---- second copies, for which nobody is asked: their owner says with them what it has heard of ----
+  // ---- second copies: nobody is asked, the owner sends along the removals that it has heard of ----
 
-  /** The removals that a value of this node's own has outlived. */
+  /** Returns the newest removals that one of this node's own values has outlived. */
   outlived (group: string, key: string, tags: readonly string[]): readonly Ticket[] {
     return this.#init.recent.newest(group, key, tags, -Infinity, TOLD_WITH_COPY)
   }
 
   /**
-   * Removals that this node has heard of lately, but for the first `told` of all, and how many there have been: values of this node's own go with them, many at a time.
+   * Returns the removals to send with a batch of this node's own values: those heard of lately, skipping the first `told` notes; and how many notes were ever written.
    *
-   * @returns undefined = there are too many: each value has to go with its own
+   * @returns undefined = there are too many, so each value has to carry its own removals
    */
   heardLately (told: number): { tickets: readonly Ticket[], count: number } | undefined {
-    // the other member may have heard of them as much later as it looks back
+    // looks back twice as far as the recipient, which may have heard of a removal MISSED_MARGIN later than this node
     const { tickets, count } = this.#init.recent.noted(told, this.#lately - MISSED_MARGIN, TOLD_WITH_ALL + 1)
     return tickets.length > TOLD_WITH_ALL ? undefined : { tickets, count }
   }
 
   /**
-   * Whether the owner of a value had heard of all removals of it that this node has just heard of: whoever is told of one tells the owner, too, in less time than that.
-   * Of all, not of the newest: 1. this node removes the value; 2. it hears of many older removals, late; 3. the owner, which had heard of those alone, has sent the value.
+   * Whether the owner had heard of all removals of a value that this node heard of within MISSED_MARGIN. Older ones need no check: a member that is told of a removal tells the owner sooner than that.
+   * The newest alone is not enough: 1. this node removes the value; 2. it hears of many older removals, late; 3. the owner, which had heard only of those, has sent the value.
    */
   isUpToDate (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     // 1. this node hears of a removal; 2. it drops everything, and what it knew with it; 3. the owner, which has not heard yet, sends the value
     return this.#init.recent.knowsSince(this.#lately) && this.#heardLately(group, key, tags).every(isHeard)
   }
 
-  /** Whether the value that a former owner brings came after all removals of it that this node knows of. @param isHeard - by the former owner, before it sent the value */
+  /** Whether a former owner's value is newer than all its removals that this node knows of. @param isHeard - whether the former owner had heard of a removal before it sent the value */
   hasOutlived (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     const { recent, clock } = this.#init
     return recent.knowsSince(clock.now() - TAKE_OVER_WINDOW) && recent.newest(group, key, tags, -Infinity, Infinity).every(isHeard)
@@ -132,7 +132,7 @@ export class TakeOverCheck {
     return this.#init.recent.tickets(group, key, tags, since) !== undefined
   }
 
-  /** Whether there are so many of them that the owner may have heard of more than it tells with a copy. */
+  /** Whether a value was removed so often lately that the owner may have heard of more removals than it sends with a copy. */
   mayBeCut (group: string, key: string, tags: readonly string[]): boolean {
     return this.#heardLately(group, key, tags).length >= TOLD_WITH_COPY
   }
@@ -145,24 +145,24 @@ export class TakeOverCheck {
     return this.#init.recent.newest(group, key, tags, this.#lately, Infinity)
   }
 
-  /** A question that is under way may be from before the removal. @returns nothing where what it has heard is not enough, or it takes long to say */
+  /** Asks a member, and asks again if the question was already under way: it may predate the removal. @returns undefined if the member has not heard enough, or answers too late */
   async #whenAsked (id: string, since: number, timeout: number, isEnough: (heard: Heard) => boolean): Promise<Heard | undefined> {
     const { clock } = this.#init
     const begin = clock.now()
     for (;;) {
-      // the question goes on, for the keys that come next
+      // after a timeout the question stays open, for the keys that come next
       const heard = await within(clock, timeout, this.#ask(id, since), () => undefined)
       if (heard === undefined || isEnough(heard)) return heard
       if (heard.askedAt >= begin) return undefined
     }
   }
 
-  /** Whoever comes back under this id is another process. */
+  /** Forgets what a member had heard of: a member that comes back under this id may be another process. */
   forget (id: string): void {
     this.#heard.delete(id)
   }
 
-  /** Nobody takes anything over any more. */
+  /** Forgets what all members had heard of, when this node stops. */
   clear (): void {
     this.#heard.clear()
   }
@@ -182,7 +182,7 @@ export class TakeOverCheck {
     const askedAt = clock.now()
     let tickets: readonly Ticket[] = []
     try {
-      // this member may have heard of a removal from others that heard of it long after that one did
+      // asks for the whole log first: this member may have heard of a removal long after member `id` did
       for (const elapsed of [REMOVALS_KEPT_FOR - MISSED_MARGIN, askedAt - since]) {
         const missed = await network.peer(id).call(CATCH_UP, elapsed)
         if (missed === 'all') continue
