@@ -1,5 +1,5 @@
-// Values that come from former owners, many in an answer: what gets want in one tick, and what a member offers. A removal meanwhile concerns the value that it
-// names, and no other one.
+// Fetches values from former owners, many per request: the keys that gets want in one tick, and the keys that a member offers. A removal during the request discards only the
+// values that it names.
 
 import { rightAfter } from '../clock.js'
 import { FEW_KEYS, MAX_ASKED_UNITS } from '../constants.js'
@@ -15,9 +15,9 @@ export interface ArrivalsInit {
 
 export class Arrivals {
   readonly #init: ArrivalsInit
-  /** By key, the question whose answer may bring its value. */
+  /** Maps a key to the question whose answer may bring its value. */
   readonly #expected = new Map<string, Question>()
-  /** By former owner, the question that takes in more keys: it is sent at the end of this tick. */
+  /** Maps a former owner to the question that still accepts keys. That question is sent at the end of this tick. */
   readonly #open = new Map<string, Question>()
 
   constructor (init: ArrivalsInit) {
@@ -28,7 +28,7 @@ export class Arrivals {
    * Asks former owners for the values of keys that this member owns now and does not have.
    *
    * @param from - the member to ask first. @default the one that most likely has the value
-   * @returns undefined = there is nobody to ask; else resolves, when all have been answered, with the questions that brought the answers
+   * @returns undefined = there is nobody to ask; else a promise of the questions that cover the keys, which resolves when all are answered
    */
   expect (keys: readonly string[], from?: string): Promise<readonly Question[]> | undefined {
     const { former, isWanted } = this.#init
@@ -62,7 +62,7 @@ export class Arrivals {
   async #ask (owner: string, question: Question): Promise<void> {
     if (this.#open.get(owner) === question) this.#open.delete(owner)
     const left = await this.#askFor([...question.keys], owner, question)
-    // before the last change of the ring, another member may have had them
+    // another member may have owned the missing keys before the last change of the ring
     const others = new Map<string, string[]>()
     for (const key of left) {
       const other = this.#init.former.of(key).find(id => id !== owner)
@@ -74,10 +74,10 @@ export class Arrivals {
     for (const key of question.keys) if (this.#expected.get(key) === question) this.#expected.delete(key)
   }
 
-  /** @returns what did not come */
+  /** @returns the keys whose values did not come */
   async #askFor (keys: readonly string[], owner: string, question: Question): Promise<readonly string[]> {
     const { former, isWanted, store } = this.#init
-    // an answer holds as much as fits into one frame: the rest is asked for anew
+    // an answer holds only as much as fits into one frame, so ask again for the rest
     for (let left = keys; ; left = left.filter(key => this.#expected.get(key) === question)) {
       const { values, nowhere } = await former.fetchMany(left, owner)
       for (const key of nowhere) question.nowhere.add(key)
@@ -89,7 +89,7 @@ export class Arrivals {
     }
   }
 
-  // ---- as flights: what was removed is not kept, and nobody who asks from now on waits for it ----
+  // ---- removals, as in Flights: a removed value is not kept, and later gets do not wait for it ----
 
   detach (key: string): void {
     this.#expected.get(key)?.removed.add(key)
@@ -105,7 +105,7 @@ export class Arrivals {
     for (const key of [...this.#expected.keys()]) this.detach(key)
   }
 
-  /** @param isOwner - whether this member owns a key now: what was another member's meanwhile may have been removed there */
+  /** Detaches the keys that went to another member, which may remove them. @param isOwner - whether this member owns a key now */
   onRingChange (isOwner: (key: string) => boolean): void {
     for (const key of [...this.#expected.keys()]) if (!isOwner(key)) this.detach(key)
   }

@@ -1,5 +1,5 @@
-// Gets of many keys, waited for together: one promise for all of them, and one question to each owner for what it has in memory. What is not there takes
-// the way of a single get: many begin in one tick, so that the keys of one owner travel together. No more are under way than members work on at a time, so that a long batch takes its time instead of being refused.
+// A batch gets many keys with one promise, and asks each owner in one request for the values that it has in memory. The other keys become single gets. Many of those
+// begin in one tick, so that the keys of one owner travel together. A batch runs no more gets at a time than members work on, so a long batch is slow instead of being refused.
 
 import { nextRound } from '../clock.js'
 import { MAX_ASKED_UNITS, MAX_BATCH_KEYS } from '../constants.js'
@@ -11,34 +11,34 @@ import type { CacheGroup, Part } from './cache-group.js'
 import type { Found } from './remote-reads.js'
 
 export class Batch<V> implements Listener<Entry<V>> {
-  /** Resolves when all have an outcome; rejects with the first failure, if one ends it. */
+  /** Resolves when all keys have an outcome. With `endsAtFailure`, rejects with the first failure. */
   readonly settled: Promise<void>
   readonly #group: CacheGroup<V>
   readonly #keys: readonly unknown[]
   readonly #endsAtFailure: boolean
   readonly #values: V[]
   readonly #failures = new Map<number, unknown>()
-  /** Keys that are there a second time: their places, and the first one's. */
+  /** Each pair holds the index of a repeated key and the index of its first occurrence. */
   readonly #repeated: Array<readonly [number, number]> = []
-  /** By index: those that are waited for. */
+  /** Holds, at a key's index, the flight or part that the batch is waiting for. */
   readonly #flights: Array<Pick<Flight<Entry<V>>, 'leave'> | undefined> = []
-  /** By owner: what is to be asked for when all have begun. */
+  /** Maps an owner to the keys collected for it. `#beginSome` sends them after its loop. */
   readonly #parts = new Map<string, PartOfBatch<V>>()
   readonly #resolve: () => void
   readonly #reject: (err: unknown) => void
   #left: number
-  /** Different keys, by the index where they stand first, that have not begun; the next one last. */
+  /** Indexes of the keys that have not begun, the next key last. */
   #waiting: number[] = []
   #underWay = 0
-  /** The most that are under way at a time: fewer, once some were refused. */
+  /** Limits the keys under way at a time. It shrinks when a get is refused for overload. */
   #most = MAX_BATCH_KEYS
   #isBeginning = false
-  /** Keys that may begin before others have had their turn: what is in memory ends at once, and so may a load. */
+  /** How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may loads. */
   #mayBegin = MAX_BATCH_KEYS
-  /** Nobody waits for the rest. */
+  /** The batch has failed or was aborted: nobody waits for the remaining keys. */
   #isOver = false
 
-  /** @param endsAtFailure - one failure is the failure of all */
+  /** @param endsAtFailure - the first key that fails rejects the whole batch */
   constructor (group: CacheGroup<V>, keys: readonly unknown[], endsAtFailure: boolean) {
     this.#group = group
     this.#keys = keys
@@ -51,10 +51,10 @@ export class Batch<V> implements Listener<Entry<V>> {
     this.#reject = reject
   }
 
-  /** To be called once. A bad key fails alone. */
+  /** Starts the batch; call it once. An invalid key fails like any other key. */
   begin (): void {
     if (this.#left === 0) this.#resolve()
-    // a Set takes half the time of the Map that says where. A value that its reader may change is another one for each place
+    // a Set takes half the time of the Map in #findRepeated(). With `clone`, readers may change values, so each occurrence of a key gets its own
     const isEachOnce = this.#group.settings.clone !== false || new Set(this.#keys).size === this.#keys.length
     if (isEachOnce) for (let i = this.#keys.length - 1; i >= 0; i--) this.#waiting.push(i)
     else this.#waiting = this.#findRepeated().reverse()
@@ -62,10 +62,10 @@ export class Batch<V> implements Listener<Entry<V>> {
     this.#beginSome()
   }
 
-  /** @returns where each key stands first */
+  /** @returns the index of each key's first occurrence */
   #findRepeated (): number[] {
     const firsts = new Map<unknown, number>()
-    // not forEach(): what is missing in an array is no key, and is not to be passed over
+    // not forEach(): it skips the holes of a sparse array, which must fail as invalid keys
     for (let i = 0; i < this.#keys.length; i++) {
       const key = this.#keys[i]
       const first = firsts.get(key)
@@ -75,11 +75,11 @@ export class Batch<V> implements Listener<Entry<V>> {
     return [...firsts.values()]
   }
 
-  /** Begins as many as may be under way, once half of them have ended: few at a time would be a request for each. */
+  /** Begins keys up to the limit, once at most half of the limit is under way. Keys begun a few at a time would each cost a request. */
   #beginSome (): void {
     if (this.#isBeginning || this.#mayBegin === 0 || !this.#hasRoom) return
     this.#isBeginning = true
-    /** {@link Clock.now}: of all that begin here. */
+    /** One {@link Clock.now} serves all keys that begin here. */
     let now: number | undefined
     for (; this.#underWay < this.#most && this.#mayBegin > 0; this.#mayBegin--) {
       const index = this.#waiting.pop()
@@ -97,7 +97,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     for (const part of this.#parts.values()) part.ask()
     this.#parts.clear()
     this.#isBeginning = false
-    // keys that were refused at once have made room, and nothing may be under way that would begin the next ones
+    // keys that were refused at once have made room, and there may be no running get whose end would begin the next keys
     if (this.#mayBegin > 0 && !this.#hasRoom) return
     this.#mayBegin = 0
     nextRound(() => {
@@ -106,7 +106,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     })
   }
 
-  /** Keys wait, and at most half as many are under way as may be. */
+  /** Whether keys wait to begin, and at most half of the limit is under way. */
   get #hasRoom (): boolean {
     return this.#waiting.length > 0 && this.#underWay <= this.#most / 2
   }
@@ -139,7 +139,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     flight.tell(this, index)
   }
 
-  /** What becomes of keys that were asked for together, unless the batch has left them. */
+  /** Receives the outcomes of keys that were asked for together. A part skips the keys that the batch has left. */
   readonly #partEvents: PartEvents<V> = {
     isWanted: index => this.#flights[index] !== undefined,
     got: (index, value) => { this.#have(index, value) },
@@ -153,7 +153,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     }
   }
 
-  /** For flights: those that the batch has left tell it as well. */
+  /** A flight calls this when it lands, even if the batch has left it. */
   landed (index: number, entry: Entry<V>): void {
     if (this.#flights[index] !== undefined) this.#land(index, entry)
   }
@@ -163,7 +163,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     if (this.#flights[index] !== undefined) this.#fail(index, err)
   }
 
-  /** Those that have no outcome yet fail; nobody waits for them any more. */
+  /** Fails all keys that have no outcome yet, and leaves their flights. */
   abort (reason: Error): void {
     if (!this.#isOver && this.#left > 0) this.#group.givenUp(reason, this.#left)
     this.#isOver = true
@@ -197,7 +197,7 @@ export class Batch<V> implements Listener<Entry<V>> {
 
   #fail (index: number, err: unknown): void {
     if (err instanceof OverloadedError && this.#underWay > 1 && !this.#isOver) {
-      // the others of the batch are work enough: it is tried again when some of them have ended
+      // the batch's other keys are work enough: retry this key when some of them have ended
       this.#flights[index] = undefined
       this.#most = Math.max(1, Math.min(this.#most, --this.#underWay))
       this.#waiting.push(index)
@@ -245,7 +245,7 @@ interface PartEvents<V> {
 /** The keys of one owner. */
 class PartOfBatch<V> implements Part {
   readonly keys: string[] = []
-  /** Where they stand in the batch. */
+  /** The index of each key in the batch. */
   readonly #indices: number[] = []
   readonly #group: CacheGroup<V>
   readonly #owner: string
@@ -270,7 +270,7 @@ class PartOfBatch<V> implements Part {
   }
 
   ask (): void {
-    // one by itself is a get, and so is one that is too long to be together with others
+    // a lone key becomes a single get, as does a key too long to share a request
     if (this.keys.length === 1) this.#getAlone([0])
     else this.#group.askMany(this.#owner, this)
   }
@@ -285,7 +285,7 @@ class PartOfBatch<V> implements Part {
         if (isThere) this.#events.got(index, found.take(this.keys[i] as string) as V)
         else missing.push(i)
       } catch {
-        // what cannot be decoded is loaded in the course of a single get
+        // a value that cannot be decoded is left to a single get, which loads it
         missing.push(i)
       }
     }
@@ -308,7 +308,7 @@ class PartOfBatch<V> implements Part {
     for (const i of missing) this.#events.getAlone(this.#indices[i] as number, this.keys[i] as string, now)
   }
 
-  /** Told for each of its keys when nobody waits for the batch any more. */
+  /** The batch calls this once for each key of the part when it is aborted. */
   leave (): void {
     if (this.#hasLeft) return
     this.#hasLeft = true

@@ -1,16 +1,16 @@
-// What takes the memory of a group, by the beginnings of its keys: most applications put the kind of a value there.
+// Breaks a group's memory use down by the beginnings of its keys, where most applications put the kind of a value.
 
 interface Weighed { readonly key: string, readonly cost: number }
 
-/** Bytes and number of the values whose keys begin so. */
+/** The size and number of the values whose keys share a beginning. */
 interface Beginning { readonly beginning: string, readonly bytes: number, readonly items: number }
 
-/** `user:` of `user:42`, `https://shop.example/products/` of a URL, `order` of `order42`; '' where a key begins with its number. */
+/** Matches `user:` in `user:42`, `https://shop.example/products/` in a URL, `order` in `order42`; '' if a key begins with a digit. */
 const BEGINNING = /^(?:[a-z]+:\/\/[^/]*\/)?(?:[^\d:/|?#.,;=]*[:/|?#.,;=]|[^\d:/|?#.,;=]*(?=\d)|)/i
-/** Characters of a beginning that are told. */
+/** A beginning is cut to this many characters. */
 const MAX_LENGTH = 100
 
-/** @param sample - of the values @param items - that there are, and their bytes @param most - beginnings, the heaviest first */
+/** Scales a sample of the values up to the group's totals, `items` and `bytes`. @param most - how many beginnings to return, the heaviest first */
 export function beginningsOf (sample: readonly Weighed[], { items, bytes }: { items: number, bytes: number }, most: number): Beginning[] {
   const found = new Map<string, { bytes: number, items: number }>()
   let all = 0

@@ -1,7 +1,7 @@
-// Loaders that wait for each other in a circle: A gets B, B gets A. None of them would ever end, so the get that closes the circle fails, and says how it goes.
+// Finds loaders that wait for each other in a circle: A gets B, B gets A. None of them would ever end, so the get that closes the circle fails with an error that lists the circle.
 //
-// A load is known to what its loader does by an async context. On Node 20 and 22 that makes each await in the process take three times as long. So there is one
-// only while loads run of groups whose loaders wait for others, as far as is known: see Watch.
+// An async context tells a get which load it comes from. On Node 20 and 22 such a context makes each await in the process take three times as long. So the context exists
+// only while loads run in groups whose loaders may wait for other keys: see CircleWatch.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError } from '../errors.js'
@@ -16,14 +16,14 @@ export interface Wait { isOver: boolean }
 export interface Load {
   readonly places: readonly Place[]
   readonly waits: Map<string, { readonly place: Place, readonly wait: Wait }>
-  /** Its loader wanted something that was not in memory. */
+  /** The loader has asked for a key that was not in memory. */
   hasAsked: boolean
 }
 
-/** Loads in a row that ask for nothing, after which a loader is taken for one that never does. */
+/** After this many loads in a row that ask for no key, the group's loader is assumed never to ask. */
 const QUIET_LOADS = 20
 
-/** Says of a group whether its loads are to be known to what they do. */
+/** Decides whether a group's loads run in an async context. */
 export class CircleWatch {
   #left = QUIET_LOADS
 
@@ -31,7 +31,7 @@ export class CircleWatch {
     return this.#left > 0
   }
 
-  /** @param isLate - it took longer than it may, as those in a circle do that was not found */
+  /** @param isLate - the load timed out, as loads in an undetected circle do */
   ended (load: Load | undefined, isLate: boolean): void {
     if (isLate || load?.hasAsked === true) this.#left = QUIET_LOADS
     else if (this.#left > 0) this.#left--
@@ -39,14 +39,14 @@ export class CircleWatch {
 }
 
 const current = new AsyncLocalStorage<Load>()
-/** By the name of a key, its loads that run in this process. While there are none, nobody asks in a load. */
+/** Maps the name of a key to its watched loads in this process. While the map is empty, no get is traced to a load. */
 export const running = new Map<string, Set<Load>>()
 
 function nameOf ({ cluster, group, key }: Place): string {
   return JSON.stringify([cluster, group, key])
 }
 
-/** A loader is about to run, by {@link runIn}. To be followed by {@link endLoad}. */
+/** Registers a load that {@link runIn} is about to run. The caller must call {@link endLoad} afterwards. */
 export function beginLoad (places: readonly Place[]): Load {
   const load: Load = { places, waits: new Map(), hasAsked: false }
   for (const place of places) {
@@ -56,7 +56,7 @@ export function beginLoad (places: readonly Place[]): Load {
   return load
 }
 
-/** What `work` waits for is what the load waits for. */
+/** Runs `work` in the load's context, so that its gets count as waits of the load. */
 export function runIn<R> (load: Load, work: () => R): R {
   return current.run(load, work)
 }
@@ -70,7 +70,7 @@ export function endLoad (load: Load): void {
   if (running.size === 0) current.disable()
 }
 
-/** The load whose loader asks, if any does. */
+/** The load whose loader makes the current call, if any. Marks that load as having asked. */
 export function asking (): Load | undefined {
   const load = running.size === 0 ? undefined : current.getStore()
   if (load !== undefined) load.hasAsked = true
@@ -78,9 +78,9 @@ export function asking (): Load | undefined {
 }
 
 /**
- * A loader is about to wait for the value of a key.
+ * Records that a loader is about to wait for the value of a key.
  *
- * @throws LoadCircleError when the load of that key waits for this one
+ * @throws LoadCircleError when the load of that key waits for `load`
  */
 export function waitFor (load: Load, place: Place, wait: Wait): void {
   const way = wayTo(load, place, [...load.places.slice(0, 1), place], new Set())
@@ -89,15 +89,15 @@ export function waitFor (load: Load, place: Place, wait: Wait): void {
   load.waits.set(nameOf(place), { place, wait })
 }
 
-/** What the loads of a key in this process wait for. */
+/** Lists the keys that this process's loads of a key wait for. */
 export function waitsOf (place: Place): Place[] {
   return [...running.get(nameOf(place)) ?? []].flatMap(load => [...load.waits.values()].filter(({ wait }) => !wait.isOver).map(({ place }) => place))
 }
 
-/** Places of one answer, and of one way. */
+/** Limits the places in one answer, and the places that one search visits. */
 export const MAX_WAITS = 256
 
-/** As {@link waitFor}, with what loads of other processes wait for. @returns the circle, where there is one */
+/** Looks for a circle as {@link waitFor} does, but also follows the waits of loads in other processes. @returns the circle, if there is one */
 export async function follow (load: Load, from: Place, ask: (place: Place) => Promise<Place[]>): Promise<Place[] | undefined> {
   const targets = new Set(load.places.map(nameOf))
   const ways = [[...load.places.slice(0, 1), from]]
@@ -114,7 +114,7 @@ export async function follow (load: Load, from: Place, ask: (place: Place) => Pr
   return undefined
 }
 
-/** How `from` leads to a key of `load`, by what loads wait for. */
+/** Finds a chain of waits that leads from `from` to a key of `load`. */
 function wayTo (load: Load, from: Place, way: Place[], seen: Set<string>): Place[] | undefined {
   const name = nameOf(from)
   if (load.places.some(place => nameOf(place) === name)) return way

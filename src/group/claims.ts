@@ -1,10 +1,10 @@
-// Values that callers make themselves: once for the whole cluster, as if the owner of the key had loaded them.
+// A claim lets a caller make a value itself: once for the whole cluster, as if the owner of the key had loaded it.
 //
 //   claimant ── CLAIM ──► owner: 1. begins a flight of the key   2. whoever else claims it waits for that flight
 //   claimant makes the value ── SETTLE ──► owner: 3. stores it, unless it was removed since 1.   4. the flight lands
 //
-// A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a removal. Then the next one that waits
-// has the claim, or the value that was set.
+// A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a removal. Then the next waiting claimant
+// gets the claim, or the value that was set.
 
 import { AbortError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { Entry } from '../cache/entry.js'
@@ -50,21 +50,21 @@ export interface ClaimsInit<V> {
 /** A claim that this member has given, as the owner. @param number - see {@link NUMBERED_CLAIM} */
 interface Given<V> { readonly holder: string, readonly number: number | undefined, readonly flight: Flight<Entry<V>>, readonly timer: Timer }
 
-/** A claim that this member has. Without an id, its owner cannot be asked, or is of protocol 1.0: then the value is for whoever makes it. */
+/** A claim that this member holds. It has no id if the owner cannot be asked, or speaks protocol 1.0: then only the maker gets the value. */
 export interface Held { readonly owner: string, readonly id: ClaimId | undefined }
 
-/** For a value that is made all the same. */
+/** Stands in for a claim when a caller makes a value without asking the owner. */
 export const UNCLAIMED: Held = { owner: '', id: undefined }
 
-/** The protocol from which on an odd number of a claim says that there is an old value. */
+/** From this protocol on, an odd claim id means that the owner has an old value. */
 const OLD_IN_CLAIM = { minor: 2 } as const
 
-/** How often a member asks for a claim that it may have been given, to give it back. */
+/** How often a member asks again for a claim whose answer was lost, in order to give the claim back. */
 const GIVE_BACK_TRIES = 5
 
 type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 
-/** Claims that this process has asked for. */
+/** Counts the claims that this process has asked for, to number them. */
 let claimsAsked = 0
 
 export class Claims<V> {
@@ -72,9 +72,9 @@ export class Claims<V> {
   readonly #given = new Map<ClaimId, Given<V>>()
   /** The latest claim of each key. */
   readonly #latest = new Map<string, ClaimId>()
-  /** What callers of this node make, or wait to make: once for all of them. 'there' = somebody else has made it. */
+  /** One flight per key that callers of this node make or wait to make. 'there' = somebody else has made the value. */
   readonly making: Flights<Entry<V> | 'there'>
-  /** Flights of {@link making} whose closure was not tried, for a failure a moment ago or a full queue: that of any other caller would not have been either. */
+  /** Flights of {@link making} whose `make` was not called, because of a recent failure or a full queue. Any other caller's `make` would have been refused too. */
   readonly #refused = new WeakSet<object>()
   #claiming = 0
 
@@ -83,14 +83,14 @@ export class Claims<V> {
     this.making = new Flights(init.clock)
   }
 
-  /** A caller of this node makes a value, or waits for somebody who does. */
+  /** Whether a caller of this node makes a value, or waits for another maker. */
   get isWaitedFor (): boolean {
     return this.making.size > 0 || this.#claiming > 0
   }
 
   // ---- as the owner ----
 
-  /** @param stream - on which the holder asked @param number - see {@link NUMBERED_CLAIM} @returns 0 when the holder has to look again */
+  /** @param stream - the stream on which the holder asked @param number - see {@link NUMBERED_CLAIM} @returns 0 when the holder has to look again */
   async grant (key: string, holder: string, stream?: { readonly isClosed: boolean }, number?: number): Promise<ClaimId> {
     const { cache, loads: { flights }, peers, clock } = this.#init
     const wasOwner = peers.isOwner(key)
@@ -102,19 +102,19 @@ export class Claims<V> {
       const latest = this.#latest.get(key) ?? 0
       const given = this.#given.get(latest)
       if (number !== undefined && given?.number === number && given.holder === holder && given.flight === flight) return latest
-      // a load that fails, or a claim that comes to nothing: then it is the next one's turn
+      // if the load fails, or the claim ends without a value, the next claimant has its turn
       await flight.wait().catch(() => {})
     }
     if (!peers.isOpen) throw new NotStartedError('the node was stopped')
-    // 1. a member waits for the key; 2. its stream breaks, or its process starts again; 3. it asks anew. What it asked before would get a claim that nobody knows of
+    // 1. a member waits for the key; 2. its stream breaks, or its process starts again; 3. it asks anew. Its first request would get a claim that nobody knows of
     if (stream?.isClosed === true || (holder !== peers.self && !peers.members.includes(holder))) throw new AbortError('whoever claimed the key has left')
-    // the key went to another member meanwhile, which gives it to those that ask there
+    // the key went to another member meanwhile, which now grants its claims
     if (wasOwner && !peers.isOwner(key)) return 0
     const flight = flights.start(key, () => undefined)
     flight.isClaimed = true
     this.#init.loader.times.dropped.loaded(key, clock.now())
     flight.goOn(() => {})
-    // not counted: a process that started again, under the same peer id, would take what came of an earlier claim for a later one's
+    // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier claim for that of a later claim
     const half = 1 + Math.floor(this.#init.random() * (Number.MAX_SAFE_INTEGER / 2 - 1))
     const id = 2 * half + Number(cache.outdated(key, clock.now()) !== undefined)
     const { loadTimeout } = this.#init.settings
@@ -147,9 +147,9 @@ export class Claims<V> {
     for (const [id, { holder }] of this.#given) if (holder !== peers.self && !peers.members.includes(holder)) this.#end(id)
   }
 
-  /** What is being made of removed keys is not kept, so nobody waits for it. To be called before a new value is stored in their place. */
+  /** Ends the claims on removed keys: their values would not be kept, so nobody should wait for them. Call this before storing a new value for those keys. */
   forget (removal: Removal): void {
-    // which tags a value will have is not known
+    // the tags of a value are not known until it is made
     if (removal.kind === 'tag' || this.#given.size === 0) return
     const ids = removal.kind === 'all' ? [...this.#given.keys()] : removal.keys.map(key => this.#latest.get(key))
     for (const id of ids) if (id !== undefined) this.#end(id)
@@ -175,7 +175,7 @@ export class Claims<V> {
 
   // ---- for callers of this node ----
 
-  /** Resolves when nobody else has the claim. @returns nothing when there is a value by now */
+  /** Claims a key, and waits while somebody else holds the claim. @returns undefined when the caller has to look again, usually because there is a value by now */
   async claim (key: string): Promise<Held | undefined> {
     const { name, peers, log } = this.#init
     let owner = peers.owner(key) ?? peers.self
@@ -203,8 +203,8 @@ export class Claims<V> {
   }
 
   /**
-   * 1. The owner gives a claim; 2. its answer is lost with the stream, and so is the next one; 3. the caller goes on without a claim; 4. all others would wait for that
-   * claim until `loadTimeout`. So this member asks for it again, and ends it. No caller waits for that. Never rejects.
+   * 1. The owner gives a claim; 2. its answer is lost with the stream, and so is the next answer; 3. the caller goes on without a claim; 4. all others would wait for that
+   * claim until `loadTimeout`. So this member asks for the claim again, and ends it. No caller waits for that. Never rejects.
    */
   async #giveBack (owner: string, key: string, number: number): Promise<void> {
     const { name, peers, clock, log } = this.#init
@@ -221,7 +221,7 @@ export class Claims<V> {
     }
   }
 
-  /** Who gives the claims of a key when its owner has not the group, or has gone. */
+  /** The member that grants the claims of a key when its owner lacks the group or has gone. */
   #inPlaceOf (owner: string, key: string, err: unknown): string | undefined {
     const { peers } = this.#init
     if (err instanceof GroupNotFoundError) peers.lacksGroup(owner)
@@ -230,7 +230,7 @@ export class Claims<V> {
     return (next === owner ? peers.after(key, owner) : next) ?? peers.self
   }
 
-  /** @param made - nothing = there will be no value @returns whether the owner keeps it */
+  /** @param made - undefined = the claimant made no value @returns whether the owner keeps the value */
   async end ({ owner, id }: Held, made?: Omit<Loaded, 'isForNow'>): Promise<boolean> {
     const { name, encoder, peers, log } = this.#init
     if (id === undefined) return false
@@ -238,44 +238,44 @@ export class Claims<V> {
     try {
       return owner === peers.self ? this.settle(id, owner, what) : await peers.network.peer(owner).call(SETTLE, { group: name, id, made: what })
     } catch (err) {
-      // the owner gives the claim to somebody else when this member is gone, or its time is up
+      // the owner passes the claim on when this member is gone, or the claim times out
       log('what came of a claim could not be told - %e', err)
       return false
     }
   }
 
   /**
-   * Makes the value of a key, unless somebody else does meanwhile. Callers of this node that come while it is made have it, too.
+   * Makes the value of a key, unless somebody else does meanwhile. Callers of this node that arrive in the meantime share the result.
    *
-   * @param said - what holds unless `make` says otherwise
-   * @param caller - leaves when it is aborted. What it has begun goes on: others may wait for it, wherever they are
+   * @param said - the ttl and tags that apply unless `make` sets others
+   * @param caller - stops waiting when it is aborted. A `make` that has begun goes on, because callers on any member may wait for it
    * @param isAlone - the value is for callers of this node only, and not kept
    * @returns 'there' when there is a value by now; 'again' when another caller of this node has tried in vain
    * @throws LoadError when `make` failed, or may not be tried now
    */
   async make (key: string, make: Make<V>, said: Said, caller: Abortable, isAlone = false): Promise<Entry<V> | 'there' | 'again'> {
     const { peers, clock } = this.#init
-    // it takes all flights off their keys at once, where this process was frozen: none of them may be joined
+    // if this process was frozen, regain() detaches all flights synchronously, because no caller may join them now
     if (clock.now() >= peers.standing.until) void peers.regain()
     const underWay = joinable(this.making, key, peers, clock)
     if (underWay === undefined) return this.#start(key, make, said, isAlone).wait({ caller })
     return underWay.wait({ caller }).catch(async (err: unknown) => {
-      // else each of a crowd would be refused in its turn, and wake all others
+      // share the refusal: else each caller of a crowd would be refused in turn, and wake all the others
       if (this.#refused.has(underWay)) throw err
-      // the closure may have failed at once, and so may the next one
+      // yield to the event loop: `make` may have failed at once, and so may the next caller's
       await untilNextRound(clock)
       return 'again' as const
     })
   }
 
-  /** Makes an old value anew, unless a caller of this node is at it. */
+  /** Makes an old value anew, unless a caller of this node is already making it. */
   renew (key: string, make: Make<V>, said: Said): void {
     if (this.making.get(key) === undefined) this.#start(key, make, said).goOn(err => { this.#init.log('a value could not be made anew - %e', err) })
   }
 
   #start (key: string, make: Make<V>, said: Said, isAlone = false): Flight<Entry<V> | 'there'> {
     const flight = this.making.start(key, flight => this.#make(flight, make, said, isAlone))
-    // see joinable(): while it is made, contact with the owner may be lost
+    // see joinable(): this member may lose contact with the owner while the value is made
     flight.strayedAt = this.#init.clock.now()
     return flight
   }
@@ -309,13 +309,13 @@ export class Claims<V> {
       return made instanceof Entry ? made : new Entry<V>(made.bytes, made.tags)
     } finally {
       const isForNow = !(made instanceof Entry) && made?.isForNow === true
-      // the one before it is old by now, and this is what came of making it anew
+      // the new value must not be kept, and it supersedes the old value, so remove that too
       if (isForNow && !isAlone && !flight.detached && mayAnswerOld()) peers.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => { log('an old value could not be removed - %e', err) })
       await this.end(held, made instanceof Entry || isForNow ? undefined : made)
     }
   }
 
-  /** Whether the owner may have an old value. Members of protocol 1.1 do not say it. */
+  /** Whether the owner may have an old value. Owners of protocol 1.1 do not say, so they always may. */
   #tellsOfOld ({ owner, id }: Held): boolean {
     return id !== undefined && (id % 2 === 1 || this.#init.peers.network.peer(owner).understands(OLD_IN_CLAIM) !== true)
   }

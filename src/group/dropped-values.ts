@@ -1,21 +1,21 @@
-// Tells a group that is full, as caches are, from a group that has too little memory: that one loads again what it has just dropped for room.
+// Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values that it has just dropped for room.
 
 /** Slots for hashes of keys: 64 KiB, and only in a group that drops values. */
 const SLOTS = 8_192
-/** A value that comes back after the group was filled so many times anew would need far more memory, and does not count. */
+/** A value that is reloaded only after the group's contents have turned over this many times does not count: keeping it would need far more memory. */
 const FILLED_ANEW = 4
 const SECOND = 1_000
 
 export class DroppedValues {
-  /** Loads of values that had been dropped for room. Of a large group a sample of the keys counts for the others. */
+  /** Counts loads of values that had been dropped for room. A large group estimates this from a sample of its keys. */
   loadedAgain = 0
   #slots: Int32Array | undefined
   /** Until when each value would have been fresh, in seconds. */
   #until = new Float32Array(0)
-  /** Of so many keys one is in the sample: a power of two. */
+  /** One key in this many is sampled. Always a power of two. */
   #step = 1
 
-  /** @param items - that the group has @param freshUntil - as Clock.now() */
+  /** @param items - how many values the group has @param freshUntil - a time by Clock.now() */
   dropped (key: string, freshUntil: number, items: number): void {
     while (this.#step * SLOTS < FILLED_ANEW * items) this.#step *= 2
     const hash = hashOf(key)
@@ -28,7 +28,7 @@ export class DroppedValues {
     this.#until[hash & (SLOTS - 1)] = freshUntil / SECOND
   }
 
-  /** A value that has expired meanwhile would have been loaded in any case. */
+  /** Counts the load if the value was dropped for room, unless it would have expired by now anyway. */
   loaded (key: string, now: number): void {
     if (this.#slots === undefined) return
     const hash = hashOf(key)
@@ -37,7 +37,7 @@ export class DroppedValues {
     if ((this.#until[hash & (SLOTS - 1)] as number) > now / SECOND) this.loadedAgain += this.#step
   }
 
-  /** By the upper bits: the lower ones choose the slot. */
+  /** Samples by the upper bits of the hash, because the lower bits choose the slot. */
   #isSampled (hash: number): boolean {
     return ((hash >>> 13) & (this.#step - 1)) === 0
   }

@@ -1,4 +1,4 @@
-// Values to bytes, with the errors that name their key; and which bytes of other members are values here.
+// Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
 
 import { AnyCodec } from '../codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../codec/built-in.js'
@@ -9,11 +9,11 @@ import type { GroupSettings } from './settings.js'
 
 const released = messagePack<unknown>()
 
-/** Groups whose loaders were said to return instances of classes. */
+/** Groups that were already warned that their loaders return instances of classes. */
 const warned = new Set<string>()
 
 export class Encoder<V> {
-  /** Names how this group writes values; it travels with them. */
+  /** Names the format in which this group writes values. The name travels with each value. */
   format: string
   readonly #group: string
   readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
@@ -24,7 +24,7 @@ export class Encoder<V> {
     this.format = formatOf(settings.codec)
   }
 
-  /** The settings are others now. @returns whether the group writes as before */
+  /** Call this after the settings have changed. @returns whether the format is the same as before */
   reconfigure (): boolean {
     const before = this.format
     this.format = formatOf(this.#settings.codec)
@@ -37,7 +37,7 @@ export class Encoder<V> {
     if (this.format === '') this.format = formatOf(this.#settings.codec)
     const limit = this.#settings.maxValueBytes
     if (encoded.byteLength > limit) throw new ValueTooLargeError({ group: this.#group, key, bytes: encoded.byteLength, limit })
-    // others' codecs may return a view of a large or reused buffer: what is cached is exactly the value
+    // a user's codec may return a view of a large or reused buffer, so cache a copy of exactly the value's bytes
     return isFresh(this.#settings.codec, encoded) ? encoded : new Uint8Array(encoded)
   }
 
@@ -51,7 +51,7 @@ export class Encoder<V> {
     }
   }
 
-  /** Once for each group: whoever counts on the methods of a class finds out here. */
+  /** Warns once per group, so that a user who counts on the methods of a class learns that they are lost. */
   readonly #warn = (what: string): void => {
     if (warned.has(this.#group)) return
     warned.add(this.#group)
@@ -59,10 +59,10 @@ export class Encoder<V> {
   }
 
   /**
-   * Whether another member wrote a value as this group does. Members of protocol 1.0 do not say how they write: then the one byte that is a digit
-   * in JSON, and another number in MessagePack, may be either; and what is MessagePack to its last byte is not taken for mere bytes, which may be anything.
+   * Whether another member wrote a value in this group's format. Members of protocol 1.0 name no format, so two ambiguous cases are refused: a single byte that is a digit
+   * in JSON and another number in MessagePack; and, in a group of raw bytes, a value that is valid MessagePack to its last byte.
    *
-   * @param format - undefined where its member does not say it
+   * @param format - undefined if the member names no format
    */
   acceptFormat (format: string | undefined, bytes: Uint8Array): boolean {
     const { codec } = this.#settings
@@ -77,7 +77,7 @@ export class Encoder<V> {
     return !(bytes.byteLength === 1 && byte >= 48 && byte <= 57 && [DEFAULT_FORMAT, 'json'].includes(this.format))
   }
 
-  /** Whether another member's value can be stored here. Where nobody has named the format, it is tried. */
+  /** Whether another member's value can be stored here. If the format has no name, this tries to decode the value. */
   isReadable (format: string | undefined, bytes: Uint8Array): boolean {
     if (!this.acceptFormat(format, bytes)) return false
     if ((format !== undefined && format !== '') || this.#settings.codec instanceof AnyCodec) return true

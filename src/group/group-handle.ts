@@ -1,4 +1,4 @@
-// A group as its users see it: checks what they hand in, and has it done.
+// A group as its users see it: checks their arguments, and passes the work to CacheGroup or the cluster.
 
 import { InvalidParametersError, TimeoutError, UnsupportedProtocolError } from '@libp2p/interface'
 import { inspect } from 'node:util'
@@ -25,15 +25,15 @@ import type { CacheGroup } from './cache-group.js'
 import type { LoadedAt } from './other-loaders.js'
 import type { Peers } from './peers.js'
 
-/** Milliseconds in which an owner is to say how old a value is. */
+/** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000
-/** Values of one `setMany` that are on their way at a time. */
+/** One `setMany` runs at most this many sets at a time. */
 const MAX_SETS = 1_000
 
-/** Milliseconds of one round of the event loop, after which a batch goes on, or ends, in the next one: a long one, or many in a row, would keep this process from all else, and others would take it for dead. */
+/** Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long batch, or many in a row, would block this process, and other members would take it for dead. */
 const LONG_ROUND = 20
 
-/** The round of the event loop that is under way. */
+/** Times the current round of the event loop. */
 class Round {
   readonly #clock: Clock
   #since: number | undefined
@@ -42,7 +42,7 @@ class Round {
     this.#clock = clock
   }
 
-  /** Resolves in the next one where this one takes long. */
+  /** Waits for the next round if the current round has taken long. */
   async giveWay (): Promise<void> {
     const now = this.#clock.now()
     if (this.#since === undefined) {
@@ -58,7 +58,7 @@ export interface GroupHandleInit<V> {
   clock: Clock
   /** From 0 to 1, as Math.random. */
   random: () => number
-  /** The node has the group no more. */
+  /** Called when the user closes the group. */
   onClose?: () => void
 }
 
@@ -79,7 +79,7 @@ export class GroupHandle<V> implements Group<V> {
 
   // ---- reading ----
 
-  /** Not async: such a function costs half as much again as a look into memory. */
+  /** Not async: an async function would add half the cost of a look into memory. */
   get (key: string, options?: GetOptions): Promise<V> {
     if (GET.start.hasSubscribers) return this.#tracedGet(key, options)
     try {
@@ -99,7 +99,7 @@ export class GroupHandle<V> implements Group<V> {
     return this.#group.decode(key, await flight.wait(options))
   }
 
-  /** The same, told of. */
+  /** As {@link get}, and publishes a trace. */
   #tracedGet (key: string, options?: GetOptions): Promise<V> {
     const trace: GetTrace = { group: this.name, key }
     return traced(GET, async () => (await this.#find(key, options, trace)).value, trace)
@@ -139,15 +139,15 @@ export class GroupHandle<V> implements Group<V> {
     const { clock } = this.#init
     const begunAt = clock.now()
     const trace: GetTrace = { group: this.name, key }
-    // 1. an old value is answered; 2. the owner renews it; 3. it says how old the new one is
+    // ask for the age first. Else: 1. an old value is answered; 2. the owner renews it; 3. the owner reports the age of the new value
     const before = this.#group.mayAnswerOld ? this.#ageOf(key) : undefined
     const { value, entry } = await (GET.start.hasSubscribers ? traced(GET, () => this.#find(key, options, trace), trace) : this.#find(key, options, trace))
     const foundAt = clock.now()
     const isFresh = entry.isFresh(foundAt)
-    // the value is there: an owner that hangs is not waited for
+    // the value has arrived, so wait only briefly for an owner that hangs
     const patience = Math.min(AGE_PATIENCE, begunAt + (options?.timeout ?? Infinity) - foundAt)
     const known = await untilAborted(options?.signal, within(clock, Math.max(0, patience), isFresh ? this.#ageOf(key) : Promise.resolve(before), () => undefined))
-    // whose age is not known is taken for old
+    // a value of unknown age counts as old
     const ttl = isFresh ? known?.ttl ?? 0 : 0
     return { value, age: Math.max(known?.age ?? 0, clock.now() - foundAt), ttl: ttl === Infinity ? undefined : ttl }
   }
@@ -157,12 +157,12 @@ export class GroupHandle<V> implements Group<V> {
     this.#group.checkOpen()
     const known = await this.#ageOf(key)
     if (known !== undefined && known.ttl > 0) return true
-    // an owner may not know of it: while the ring changes, and where it is of protocol 1.0
+    // the owner may not report a value that exists: while the ring changes, or if it speaks protocol 1.0
     const { load, loadMany } = this.#group.settings
     return load === undefined && loadMany === undefined && await this.get(key) !== undefined
   }
 
-  /** How old a value is, and for how long it is fresh: of a copy only its owner knows. A member of protocol 1.0, or one that has gone, does not say it. */
+  /** Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that speaks protocol 1.0, or has gone, gives undefined. */
   async #ageOf (key: string): Promise<Age | undefined> {
     const { peers } = this.#init
     const owner = peers.owner(key) ?? peers.self
@@ -174,11 +174,11 @@ export class GroupHandle<V> implements Group<V> {
     if (typeof prefix !== 'string') throw new InvalidParametersError(`prefix: expected a string, got ${show(prefix)}`)
     this.#group.checkOpen()
     const { peers } = this.#init
-    /** Of members that are not the owners of these here, who may have them as well. */
+    /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
     const strays = new Set<string>()
     for (const id of peers.members) {
       for (let from = 0; ;) {
-        // who goes through them may not wait for anything either: others have their turn
+        // the caller's loop may never wait for anything either, so yield to the event loop between pages
         if (from > 0) await new Promise<void>(nextRound)
         const page = id === peers.self ? this.#group.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
         for (const key of page.keys) {
@@ -192,7 +192,7 @@ export class GroupHandle<V> implements Group<V> {
     for (const key of strays) if (!peers.members.includes(peers.owner(key) ?? '')) yield key
   }
 
-  /** Who lacks the group, or is of protocol 1.0, or has left, tells of none. */
+  /** Asks a member for a page of its keys. A member that lacks the group, speaks protocol 1.0, or has left, lists none. */
   async #keysOf (id: string, prefix: string, from: number): Promise<KeysPage> {
     const { peers } = this.#init
     try {
@@ -223,7 +223,7 @@ export class GroupHandle<V> implements Group<V> {
       return value
     } catch (err) {
       group.givenUp(err as Error)
-      // whoever does not wait any more makes nothing, unless it has begun
+      // a caller that has stopped waiting makes no value, unless its `load` has begun
       caller.abort(err as Error)
       throw err
     }
@@ -239,7 +239,7 @@ export class GroupHandle<V> implements Group<V> {
       const claimed = await this.#patiently(claiming, options)
       return claimed instanceof Entry ? { value: group.decode(key, claimed) } : this.#claimOf(key, claimed)
     } catch (err) {
-      // whoever does not wait any more makes nothing
+      // the caller has stopped waiting and will make no value, so release a claim that arrives late
       claiming.then(late => late instanceof Entry ? undefined : group.endClaim(late), () => {})
       throw err
     }
@@ -264,13 +264,13 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
-  /** What becomes of `work`, for as long as this caller waits. It goes on for the others. */
+  /** Waits for `work` until this caller's timeout or signal. The work goes on for other callers. */
   #patiently<T> (work: Promise<T>, { signal, timeout }: GetOptions = {}): Promise<T> {
     const inTime = timeout === undefined ? work : within(this.#init.clock, timeout, work, () => { throw new TimeoutError(`no value within ${timeout} ms`) })
     return untilAborted(signal, inTime)
   }
 
-  /** No part of the API: for adapters that have to speak to each member. See {@link loadAt}. */
+  /** Not part of the API. Adapters that must reach each member use it. See {@link loadAt}. */
   async loadAt (member: Member, key: string, timeout: number): Promise<LoadedAt<V>> {
     checkKey(key)
     const { group, peers } = this.#init
@@ -284,7 +284,7 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
-  /** No part of the API: changes when this process may have missed something, for it was frozen, given up, or apart from a member. */
+  /** Not part of the API. This number changes when the process may have missed a removal, because it was frozen, given up, or cut off from a member. */
   get lapses (): number {
     const { peers, clock } = this.#init
     if (peers.isOpen && clock.now() >= peers.standing.until) void peers.regain()
@@ -296,7 +296,7 @@ export class GroupHandle<V> implements Group<V> {
     return this.#group.peek(key)
   }
 
-  /** One timer and one listener for all. */
+  /** Runs a batch, with one timer and one abort listener for all its keys. */
   async #getEach (keys: readonly string[], options: GetOptions = {}, endsAtFailure: boolean): Promise<Batch<V>> {
     checkKeys(keys)
     checkGetOptions(options)
@@ -334,7 +334,7 @@ export class GroupHandle<V> implements Group<V> {
     if (typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' || typeof entries === 'string') {
       throw new InvalidParametersError(`entries: expected pairs of key and value, such as a Map, got ${show(entries)}`)
     }
-    // of a key that is there twice the last one counts
+    // if a key occurs twice, its last value counts
     const all = new Map<string, V>()
     for (const entry of entries) {
       if (!Array.isArray(entry) || entry.length !== 2) throw new InvalidParametersError(`entries: expected pairs of key and value, got ${show(entry)}`)
@@ -353,7 +353,7 @@ export class GroupHandle<V> implements Group<V> {
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }
 
-  /** What options say of a value that is set. */
+  /** Takes the ttl and tags of a value that is set from the options. */
   #said (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number, tags: string[] } {
     return { ttl: jittered(lifetimeOption('ttl', ttl, this.#group.loadersTtl(key) ?? this.#group.settings.ttl), this.#init.random), tags: tagsOption('tags', tags) }
   }
@@ -393,7 +393,7 @@ export class GroupHandle<V> implements Group<V> {
     await this.#change(() => REMOVE.start.hasSubscribers ? traced(REMOVE, run, { ...removal }) : run())
   }
 
-  /** The process runs until it is done. */
+  /** Counts `work` as a pending change, which keeps the process running until the work is done. */
   async #change (work: () => Promise<void>): Promise<void> {
     this.#group.changing++
     try {
@@ -433,12 +433,12 @@ export class GroupHandle<V> implements Group<V> {
     return this.#group.stats()
   }
 
-  /** What a log has of it. */
+  /** How a JSON log shows the group. */
   toJSON (): object {
     return { name: this.name, items: this.stats().items }
   }
 
-  /** How `console.log` shows it. */
+  /** How `console.log` shows the group. */
   [inspect.custom] (): string {
     return `Group { name: ${show(this.name)}, items: ${this.stats().items} }`
   }

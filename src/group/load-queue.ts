@@ -1,8 +1,8 @@
-// How many loads run at a time. The others wait, first come, first served, and neither without end nor for ever.
+// Limits how many loads run at a time. The others wait, first come, first served, in a queue that limits both its length and the wait.
 //
-// A burst, of a batch for example, may wait for as long as MAX_LOAD_WAIT: it comes to its end. When more come than the
-// loader can do, a long queue is of no use: all would wait for long, and go on to for long after it is
-// over. Then it is kept as short as OVERLOADED_WAIT: who is let in has an answer soon, and who is not learns it at once.
+// A burst, such as a batch, may wait for as long as MAX_LOAD_WAIT, because a burst ends. When loads keep coming faster than the
+// loader can run them, a long queue is of no use: all callers would wait long, even well after the overload has
+// ended. Then the queue is kept as short as OVERLOADED_WAIT: an admitted caller has its answer soon, and the others are refused at once.
 
 import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOAD_PATIENCE, OVERLOADED_WAIT } from '../constants.js'
 import { OverloadedError } from '../errors.js'
@@ -10,7 +10,7 @@ import { Cancellation } from '../flight/abort-signal.js'
 import type { Clock, Timer } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
 
-/** @param callers - aborts when none of those wants the result any more that the work is done for */
+/** @param callers - aborts when no caller wants the result any more */
 export type Work<T> = (callers: Abortable) => Promise<T>
 
 export class LoadQueue<T> {
@@ -19,13 +19,13 @@ export class LoadQueue<T> {
   readonly #clock: Clock
   readonly #pace: LoadPace
   #running = 0
-  /** By key, in the order they came. Those that were given up are taken out. */
+  /** The waiting loads by key, in order of arrival. A load is taken out when all its callers have left. */
   readonly #waiting = new Map<string, Queued<T>>()
   #callers = 0
-  /** Set while anybody waits: looks after the first one. */
+  /** Set while any load waits. It fires when the oldest load may have waited too long. */
   #timer: Timer | undefined
   readonly #watch = new OverloadWatch()
-  /** It is kept short. */
+  /** The queue is kept short, because it is overloaded. */
   #isShort = false
 
   constructor (limit: number, clock: Clock) {
@@ -34,17 +34,17 @@ export class LoadQueue<T> {
     this.#pace = new LoadPace(limit)
   }
 
-  /** From now on another number run at a time. */
+  /** Changes how many loads may run at a time. */
   setLimit (limit: number): void {
     this.#limit = this.#pace.limit = limit
   }
 
   /**
-   * Runs `work` when it is its turn. Who is aborted before that never runs. Loads of one key that wait are
-   * one load: it has not begun, so it is new enough for whoever comes. Otherwise each removal of a key that
-   * many want would put one more in the queue.
+   * Runs `work` when it is its turn, or never if its callers abort first. Waiting loads of one key merge into
+   * one load: that load has not begun, so it is new enough for any caller. Otherwise each removal of a popular
+   * key would add a load to the queue.
    *
-   * @throws OverloadedError when too many wait already, or when its turn would come too late, or has not come in time
+   * @throws OverloadedError when too many callers wait already, or when the load's turn would come too late, or has not come in time
    */
   run (key: string, caller: Abortable, work: Work<T>): Promise<T> {
     if (this.#running >= this.#limit) return this.#wait(key, caller, work)
@@ -92,13 +92,13 @@ export class LoadQueue<T> {
     this.#isShort = this.#watch.isOverloaded
   }
 
-  /** @param isNew - it does not join one that waits already */
+  /** @param isNew - the caller does not join a load that already waits */
   #hasRoom (isNew: boolean): boolean {
     if (this.#callers >= MAX_QUEUED_LOADS) return false
     return !isNew || this.#waiting.size === 0 || this.#pace.wait(this.#waiting.size + 1) <= (this.#isShort ? OVERLOADED_WAIT : MAX_LOAD_WAIT)
   }
 
-  /** When it is overloaded: those at the end are turned away. Those before them have waited for longer, and have their turn soon. */
+  /** Refuses the loads at the end of the queue when it becomes overloaded. The loads before them have waited longer, and have their turn soon. */
   #keepShort (): void {
     if (this.#isShort || !this.#watch.isOverloaded) return
     this.#isShort = true
@@ -111,7 +111,7 @@ export class LoadQueue<T> {
     return new OverloadedError(`${this.#running} loads are running and ${this.#callers} wait`)
   }
 
-  /** Those whose turn has not come in time are turned away. */
+  /** Refuses the loads whose turn has not come in time. */
   readonly #look = (): void => {
     this.#timer = undefined
     const now = this.#clock.now()
@@ -125,7 +125,7 @@ export class LoadQueue<T> {
     }
   }
 
-  /** Gives the place of a load that has ended to the next one. */
+  /** Gives the place of a load that has ended to the next load. */
   #next (): void {
     if (this.#waiting.size === 0) return
     const [key, waiting] = this.#waiting.entries().next().value as [string, Queued<T>]
@@ -147,7 +147,7 @@ export class LoadQueue<T> {
   }
 }
 
-/** Those who wait for one load that has not begun. */
+/** The callers that wait for one load that has not begun. */
 export class Waiting<T> {
   /** Aborts when none of them waits any more. */
   readonly cancellation = new Cancellation()
@@ -191,9 +191,9 @@ class Queued<T> extends Waiting<T> {
   }
 }
 
-// How long who comes now would wait for a turn, by how long the last loads took.
+// Estimates how long a new load would wait for its turn, from how long the last loads took.
 
-/** Of the average, what one more load changes: some twenty loads later an old pace is forgotten. */
+/** The weight of the latest load in the average: some twenty loads later an old pace is forgotten. */
 const WEIGHT = 1 / 8
 
 export class LoadPace {
@@ -206,37 +206,37 @@ export class LoadPace {
     this.limit = limit
   }
 
-  /** A load has ended, however it did: it has had its turn for so many milliseconds. */
+  /** Records that a load ran for `ms`, whatever its outcome. */
   ended (ms: number): void {
     this.#average = this.#average === undefined ? ms : this.#average + (ms - this.#average) * WEIGHT
   }
 
-  /** Milliseconds until the one at this place in the queue has its turn, the first one being 1: place × average ⁄ limit. */
+  /** Milliseconds until the load at this place in the queue, counted from 1, has its turn: place × average ⁄ limit. */
   wait (place: number): number {
     return place * (this.#average ?? 0) / this.limit
   }
 
-  /** How many of those that wait will have had their turn within so many milliseconds. */
+  /** How many waiting loads will have had their turn within `ms`. */
   within (ms: number): number {
     return this.#average === undefined || this.#average === 0 ? Infinity : Math.floor(ms * this.limit / this.#average)
   }
 }
 
-// Tells a queue that is long because a burst came, or because as many wait all the time, from one that more comes to than
-// can be done: that one grows on and on, or refuses on and on.
+// Tells an overloaded queue from a queue that is long because of a burst, or because a steady number of callers wait. An overloaded
+// queue gets more loads than can be run, so it keeps growing or keeps refusing.
 
-/** Of its length, what a queue has to grow by in a span of OVERLOAD_PATIENCE: what only comes and goes is less. */
+/** A queue counts as growing if it gains this share of its length in a span of OVERLOAD_PATIENCE. Mere fluctuation is less. */
 const GROWTH = 0.1
-/** Spans in a row; a burst makes for one. */
+/** The queue is overloaded after it has grown in this many spans in a row. A burst accounts for only one span. */
 const SPANS = 2
 
 export class OverloadWatch {
   #isOverloaded = false
-  /** The present span: when it began, and how many waited then. */
+  /** When the present span began, and how many loads waited then. */
   #spanAt: number | undefined
   #sizeThen = 0
   #grown = 0
-  /** When the first and the last one were refused, since it was well. */
+  /** The times of the first and the latest refusal since the queue was last healthy. */
   #refusesSince: number | undefined
   #refusedAt = -Infinity
 
@@ -245,10 +245,10 @@ export class OverloadWatch {
   }
 
   /**
-   * Somebody came who has to wait.
+   * Records a caller that has to wait.
    *
-   * @param size - how many wait
-   * @param isLong - they wait for longer than one would like
+   * @param size - how many loads wait
+   * @param isLong - the expected wait is undesirably long
    */
   came (now: number, size: number, isLong: boolean): void {
     this.#spanAt ??= now
@@ -259,14 +259,14 @@ export class OverloadWatch {
     if (this.#grown >= SPANS) this.#isOverloaded = true
   }
 
-  /** Somebody was turned away. */
+  /** Records that a caller was refused. */
   refused (now: number): void {
     this.#refusesSince ??= now
     this.#refusedAt = now
     if (now - this.#refusesSince >= OVERLOAD_PATIENCE) this.#isOverloaded = true
   }
 
-  /** Somebody comes while nobody waits. It is over when nobody was turned away for a while: a short queue is empty between any two lots. */
+  /** A caller has found the queue empty. That ends an overload only if nobody was refused for a while: a short queue also empties between any two lots of loads. */
   foundEmpty (now: number): void {
     if (now - this.#refusedAt < OVERLOAD_PATIENCE) return
     this.#isOverloaded = false

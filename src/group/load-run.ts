@@ -1,4 +1,4 @@
-// One run of a loader: what it is told, and what it says of its values.
+// One run of a loader: the context that the loader gets, and the ttl and tags that it sets.
 
 import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
 import { show } from '../errors.js'
@@ -8,13 +8,13 @@ import type { Clock } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { LoadContext, ManyContext } from '../interface/group.js'
 
-/** What a loader said of a value last. What it says after it has settled comes too late. */
+/** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
 export interface Said { ttl?: number | undefined, tags?: readonly string[] | undefined }
 
 export class LoadRun {
-  /** {@link Clock.now} */
+  /** {@link Clock.now} when the run began. */
   begin = 0
-  /** Made when the loader asks for its signal: it costs more than all the rest of a load. */
+  /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
   #controller: AbortController | undefined
   #abortedWith: Error | undefined
 
@@ -31,7 +31,7 @@ export class LoadRun {
   }
 
   /**
-   * Runs the loader. What comes first: its result, its time, or that nobody waits any more.
+   * Runs the loader until it settles, it times out, or all callers have left.
    *
    * @throws what the loader throws, which may be anything
    */
@@ -47,7 +47,7 @@ export class LoadRun {
         fail(reason)
       }
       const timer = clock.setTimeout(() => { stop(new TimeoutError(`the loader did not settle within ${timeout} ms`)) }, timeout)
-      // a loader that settles after it was stopped is not heard any more
+      // the result of a loader that settles after it was stopped is ignored
       const succeed = (value: T): void => {
         clock.clearTimeout(timer)
         resolve(value)
@@ -61,7 +61,7 @@ export class LoadRun {
       try {
         const loaded = work()
         if (loaded instanceof Promise) loaded.then(succeed, fail)
-        // one of somebody else's making may say more than one thing, or bring another thenable
+        // a foreign thenable may call back more than once, or resolve with another thenable
         else if (isThenable(loaded)) Promise.resolve(loaded).then(succeed, fail)
         else succeed(loaded)
       } catch (err) {
@@ -72,7 +72,7 @@ export class LoadRun {
 
   #abort (reason: Error): void {
     this.#abortedWith = reason
-    // its listeners are the loader's
+    // the signal's listeners are the loader's code, so they run outside any caller's async context
     if (this.#controller !== undefined) outside(() => this.#controller?.abort(reason))
   }
 }
@@ -81,7 +81,7 @@ function isThenable<V> (value: V | PromiseLike<V>): value is PromiseLike<V> {
   return typeof (value as Partial<PromiseLike<V>> | null | undefined)?.then === 'function'
 }
 
-/** Has the signal of a run. */
+/** Gives a context the `signal` of its run. */
 class WithSignal {
   declare readonly signal: AbortSignal
   readonly #run: LoadRun
@@ -92,8 +92,8 @@ class WithSignal {
   }
 
   /**
-   * A property of each context, so that it is there in copies as well, with one getter for all of them: for
-   * a getter of its own V8 makes a hidden class of its own, which is 250 bytes of old garbage for each load.
+   * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one getter: with
+   * a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
    */
   static readonly #SIGNAL: PropertyDescriptor = {
     enumerable: true,
@@ -102,7 +102,7 @@ class WithSignal {
   }
 }
 
-// What loaders are handed. They may take it to pieces, so no function in it needs `this`.
+// The contexts that loaders get. A loader may destructure its context, so no function in it needs `this`.
 
 export class Context<V> extends WithSignal implements LoadContext<V> {
   declare readonly previous?: LoadContext<V>['previous']

@@ -1,4 +1,4 @@
-// Runs the team's loader. It may do anything: throw, throw a non-Error, hang, resolve after abort.
+// Runs the application's loader, which may do anything: throw, throw a non-Error, hang, resolve after abort.
 // Whatever it does, the outcome is an encoded value or one typed error.
 
 import { TimeoutError } from '@libp2p/interface'
@@ -23,9 +23,9 @@ import type { Encoder } from './encoder.js'
 import type { Said } from './load-run.js'
 import type { GroupSettings } from './settings.js'
 
-/** What a loader brought. */
+/** The encoded result of a load. */
 export interface Loaded extends Content {
-  /** It said that it lives for 0 ms: nothing is to be kept, not even for when it cannot be loaded anew. */
+  /** The loader set a ttl of 0 ms: the value must not be kept, not even as a fallback for a failed load. */
   isForNow?: boolean
 }
 
@@ -40,27 +40,27 @@ export interface LocalLoaderInit<V> {
   /** From 0 to 1, as Math.random. */
   random: () => number
   isOwner: (key: string) => boolean
-  /** Rounds of the event loop until more is heard of each member whose requests wait; undefined = there are no others. */
+  /** How many rounds of the event loop it takes until each member with waiting requests has had a turn; undefined = there are no other members. */
   waiting: () => number | undefined
-  /** The value of a key that is old, where there is one. */
+  /** Returns the old value of a key, if there is one. */
   previous: (key: string) => LoadContext<V>['previous']
   /** How often this member was asked for values. */
   gets: () => number
   observer?: Observer | undefined
 }
 
-/** Rounds of the event loop without another key: then the call begins. In a process that is not busy they take microseconds. */
+/** The call of `loadMany` begins after this many rounds of the event loop without a new key. In an idle process they take microseconds. */
 const QUIET_ROUNDS = 2
-/** Milliseconds for which keys are gathered while others come; and rounds, where the process is so busy that these take longer. There some key comes in nearly each: those of one list have come after so many milliseconds. */
+/** While keys keep coming, gathering ends after MOST_GATHERING ms and MOST_ROUNDS rounds, or at the latest after LONGEST_GATHERING ms. In a busy process nearly each round brings some key, and the keys of one list have come by then. */
 const MOST_GATHERING = 5
 const MOST_ROUNDS = 50
 export const LONGEST_GATHERING = 150
-/** Milliseconds that the first keys wait for those of the same moment of which a former owner is asked first. One that is well answers in a few, and on a busy machine in some hundred. */
+/** Milliseconds that gathered keys wait for keys of the same moment that are first sought at a former owner. A healthy member answers in a few ms, on a busy machine in some hundred. */
 const MOST_EXPECTING = TAKE_OVER_TIMEOUT
 
-/** Keys of which a former owner is asked, in one moment: most of them are wanted here as soon as it has answered. */
+/** Tracks the keys that are being sought at former owners in one moment. Most of them need a load here as soon as the answer comes. */
 class Expected {
-  /** Keys so far. */
+  /** Counts the keys asked for so far. */
   asked = 0
   #left = 0
   #onNone: (() => void) | undefined
@@ -75,7 +75,7 @@ class Expected {
     }
   }
 
-  /** Resolves when all have been answered, or so many milliseconds have passed. */
+  /** Resolves when all requests have been answered, or after `ms`. */
   answered (clock: Clock, ms: number): Promise<void> {
     return this.#left === 0 ? Promise.resolve() : within(clock, ms, new Promise<void>(resolve => { this.#onNone = resolve }), () => {})
   }
@@ -84,7 +84,7 @@ class Expected {
 /** Keys that are wanted at about the same time, and go into one call of the loader. */
 class Gathering {
   readonly wanted = new Map<string, Waiting<Loaded>>()
-  /** Aborts when none of them is wanted any more. */
+  /** Aborts when none of the keys is wanted any more. */
   readonly callers = new Cancellation()
 }
 
@@ -93,14 +93,14 @@ export class LocalLoader<V> {
   readonly times: LoadTimes
   readonly #init: LocalLoaderInit<V>
   readonly #queue: LoadQueue<Loaded>
-  /** Of a loader for many keys: calls of it. */
+  /** Queues the calls of `loadMany`. */
   readonly #calls: LoadQueue<void>
   readonly #breather: Breather
   readonly #watch = new CircleWatch()
-  /** Takes in more keys: its call has not begun. */
+  /** The gathering that still accepts keys, because its call has not begun. */
   #gathering: Gathering | undefined
   #gatherings = 0
-  /** Of this moment. */
+  /** The keys that are being sought at former owners, and that the next gathering waits for. */
   #expected = new Expected()
 
   constructor (init: LocalLoaderInit<V>) {
@@ -111,7 +111,7 @@ export class LocalLoader<V> {
     this.#breather = new Breather(init.clock)
   }
 
-  /** The settings are others now. */
+  /** Call this after the settings have changed. */
   reconfigure (): void {
     for (const queue of [this.#queue, this.#calls]) queue.setLimit(this.#init.settings.maxConcurrentLoads)
   }
@@ -121,19 +121,19 @@ export class LocalLoader<V> {
     return this.#init.settings.load !== undefined || this.#init.settings.loadMany !== undefined
   }
 
-  /** What becomes of `work`. Where it brings nothing, the same key is loaded next. */
+  /** Passes on the result of `work`, a request to a former owner. Gatherings wait for it, because its key is loaded next if it brings no value. */
   expect<T> (work: Promise<T>): Promise<T> {
     return this.#expected.add(work)
   }
 
-  /** @param previous - see {@link run} @returns nothing, at once, in a group without a loader @throws LoadError | CodecError | ValueTooLargeError | OverloadedError */
+  /** @param previous - see {@link run} @returns undefined, without a promise, in a group without a loader @throws LoadError | CodecError | ValueTooLargeError | OverloadedError */
   load (key: string, caller: Abortable, previous?: () => LoadContext<V>['previous']): Promise<Loaded> | undefined {
     const { load, loadMany, source } = this.#init.settings
     if (loadMany !== undefined) return this.#gather(key, caller)
     return load === undefined ? undefined : this.run(key, caller, context => load(key, context), {}, previous, source)
   }
 
-  /** Runs a function of the application's that makes the value of a key, when it is its turn. @param said - what holds unless it says otherwise @param previous - asked when it is @param source - the function as the application wrote it, where `make` is another one @throws as {@link load} */
+  /** Queues and runs `make`, the application's function for the value of a key. @param said - the ttl and tags that apply unless `make` sets others @param previous - called when the turn of `make` comes @param source - the function as the application wrote it, if `make` wraps it @throws as {@link load} */
   run (key: string, caller: Abortable, make: (context: LoadContext<V>) => V | Promise<V>, said: Said = {}, previous?: () => LoadContext<V>['previous'], source?: (...args: never[]) => unknown): Promise<Loaded> {
     const work = (callers: Abortable): Promise<Loaded> => this.#run(key, callers, make, { ...said }, previous?.() ?? this.#init.previous(key), source)
     return this.#queue.run(key, caller, outsideButTraced(this.#traced(work, { group: this.#init.group, key })))
@@ -162,7 +162,7 @@ export class LocalLoader<V> {
 
   // ---- one call for many keys ----
 
-  /** The key is one of those of the next call. None waits while no others come. */
+  /** Adds the key to the next call of `loadMany`. The call does not wait unless further keys keep coming. */
   #gather (key: string, caller: Abortable): Promise<Loaded> {
     let gathering = this.#gathering
     if (gathering === undefined || (gathering.wanted.size >= this.#init.settings.maxBatch && !gathering.wanted.has(key))) gathering = this.#startGathering(key)
@@ -202,7 +202,7 @@ export class LocalLoader<V> {
     await this.#quiet(() => wanted.size)
   }
 
-  /** Resolves when a count has stopped growing. What other members want is taken in a turn at a time, and not in every round. */
+  /** Resolves when a count has stopped growing. Requests of other members are read a turn at a time, so not every round brings keys. */
   async #quiet (count: () => number): Promise<void> {
     const { clock } = this.#init
     const begin = clock.now()
@@ -214,7 +214,7 @@ export class LocalLoader<V> {
     }
   }
 
-  /** Rounds without another key after which no more come: none where this is the only member. */
+  /** After this many rounds without a new key, no more are expected. 0 if this is the only member. */
   get #patience (): number {
     const waiting = this.#init.waiting()
     return waiting === undefined ? 0 : QUIET_ROUNDS + waiting
@@ -227,7 +227,7 @@ export class LocalLoader<V> {
   async #callMany ({ wanted }: Gathering, callers: Abortable): Promise<void> {
     const { loadMany } = this.#init.settings
     const keys = [...wanted.keys()]
-    // it was given up in the meantime, or the group has another loader now
+    // all callers have left in the meantime
     if (keys.length === 0) return
     const run = new LoadRun()
     const said = new Map(keys.map(key => [key, {}]))
@@ -272,7 +272,7 @@ export class LocalLoader<V> {
     }
   }
 
-  /** Counts a run. @returns to be told of its end, and of its failure where it failed, with the number of values that it brought nevertheless */
+  /** Counts a run. @returns a function to call when the run ends, with its failure, if any, and the number of values that it brought nevertheless */
   #begin (keys: readonly string[], run: LoadRun): (failure?: unknown, brought?: number) => void {
     const { clock, observer, isOwner } = this.#init
     const key = keys[0] as string
@@ -289,11 +289,11 @@ export class LocalLoader<V> {
     }
   }
 
-  /** To be called when the {@link Breather} has room. @param keys - how many the run has loaded: they share its time */
+  /** Call this only when the {@link Breather} has room. @param keys - how many keys the run has loaded: they share its time */
   #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun, keys = 1): Loaded {
     const { group, encoder, settings, random, clock } = this.#init
     const bytes = this.#breather.work(() => {
-      // nobody wants it any more
+      // nobody wants the value any more
       if (run.abortedWith !== undefined) throw new LoadError({ group, key, cause: run.abortedWith })
       return encoder.encode(key, value)
     })
@@ -307,7 +307,7 @@ export class LocalLoader<V> {
 
 const NO_TAGS: readonly string[] = []
 
-/** A little shorter than was said, so that keys that were loaded together are not loaded together for ever. */
+/** Shortens a ttl a little, at random, so that keys that were loaded together are not reloaded together for ever. */
 export function jittered (ttl: number, random: () => number): number {
   return ttl === Infinity ? ttl : ttl * (1 - TTL_JITTER * random())
 }
@@ -317,12 +317,12 @@ function outcomeOf ({ abortedWith }: LoadRun): LoadOutcome {
   return abortedWith instanceof TimeoutError ? 'timeout' : 'left'
 }
 
-/** Also one of another realm, as tests have them. */
+/** Also recognises an Error from another realm, as test runners have them. */
 function isError (value: unknown): value is Error {
   return value instanceof Error || isNativeError(value)
 }
 
-/** How to find the value of each key in what `loadMany` returned. @throws TypeError when it is not what was asked for */
+/** Returns a function that finds each key's value in the result of `loadMany`. @throws TypeError when the result does not match the keys */
 function readerOf<V> (many: Many<V>, keys: readonly string[]): (key: string, index: number) => V | Error {
   if (Array.isArray(many)) {
     const values = many as ReadonlyArray<V | Error>
@@ -338,19 +338,19 @@ function readerOf<V> (many: Many<V>, keys: readonly string[]): (key: string, ind
   return key => values.get(key) as V | Error
 }
 
-// Lets the event loop breathe between two large values: each is encoded in one go, and loads that end together would be one
-// behind the other, before anybody else is heard.
+// Lets the event loop run between two large values. Each value is encoded synchronously, so loads that end together would be encoded
+// back to back, before any other event is handled.
 
-/** Milliseconds of such work in one round of the event loop; a value that has begun is finished. */
+/** Milliseconds of encoding allowed in one round of the event loop; a value that has begun is finished. */
 export const BREATH = 10
-/** Milliseconds. */
+/** Milliseconds of work from which a reset is scheduled for the next round. */
 const WORTH_COUNTING = 1
 
 export class Breather {
   readonly #clock: Clock
   readonly #nextRound: (task: () => void) => void
   readonly #waiting: Array<() => void> = []
-  /** Milliseconds in this round. */
+  /** Milliseconds of work done in this round. */
   #used = 0
   #isCounting = false
 
@@ -359,12 +359,12 @@ export class Breather {
     this.#nextRound = nextRound
   }
 
-  /** Whether this round has had enough of it: then {@link breath} is to be waited for. */
+  /** Whether this round has no room for more work. Then the caller must wait for {@link breath}. */
   get isDue (): boolean {
     return this.#used >= BREATH || this.#waiting.length > 0
   }
 
-  /** Resolves in a round that has room for it, first come, first served. {@link work} has to follow: it lets the next one in. */
+  /** Resolves in a round that has room, first come, first served. The caller must then call {@link work}, which lets the next waiter in. */
   breath (): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(resolve)
@@ -379,9 +379,9 @@ export class Breather {
       return task()
     } finally {
       this.#used += this.#clock.now() - begin
-      // what is less costs nobody anything, and a task for each round would
+      // less work than this delays nobody, whereas a task in each round would
       if (this.#used >= WORTH_COUNTING) this.#count()
-      // one a round would be too few of small ones: they would wait for as long as others keep coming
+      // one small value per round would be too few: values would wait for as long as others keep coming
       if (this.#used < BREATH) this.#waiting.shift()?.()
     }
   }
@@ -392,7 +392,7 @@ export class Breather {
     this.#nextRound(() => {
       this.#isCounting = false
       this.#used = 0
-      // one: what it takes is not known before it is done
+      // let only one waiter in: the time that its work takes is not known beforehand
       this.#waiting.shift()?.()
       if (this.#waiting.length > 0) this.#count()
     })

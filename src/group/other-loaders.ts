@@ -1,8 +1,8 @@
-// Loads at other members: this one owns a key and has no loader for it, and another one has, which may own no keys at all.
+// Has another member load a value. This member owns the key but has no loader; the other member has a loader, and may own no keys at all.
 //
 //   asker ── GET ──► owner: 1. begins a load ── GET 'load' ──► the asker, or another member that loads: 2. calls its loader ──► owner: 3. keeps the value, and answers all who wait
 //
-// The second step never joins a load that is under way there: the key may have been removed since that one began, and its member may be the last to hear of it.
+// The second step never joins a load that is under way there: the key may have been removed since that load began, and that member may be the last to hear of the removal.
 
 import { Entry } from '../cache/entry.js'
 import { MAX_ASKED, TAKE_OVER_WINDOW } from '../constants.js'
@@ -18,7 +18,7 @@ import type { Loaded } from './local-loader.js'
 import type { Peers } from './peers.js'
 import type { Logger } from '@libp2p/interface'
 
-/** The protocol that has it. Members of earlier ones are asked for the value as if they stood in for the owner. */
+/** The protocol that has the 'load' request. Members of earlier protocols are asked for the value as if they stood in for the owner. */
 const LOADING = { minor: 2 } as const
 
 export interface OtherLoadersInit<V> {
@@ -32,19 +32,19 @@ export interface OtherLoadersInit<V> {
 
 export class OtherLoaders<V> {
   readonly #init: OtherLoadersInit<V>
-  /** By key, the member that loads it now. */
+  /** Maps a key to the member that is loading it. */
   readonly #underWay = new Map<string, string>()
 
   constructor (init: OtherLoadersInit<V>) {
     this.#init = init
   }
 
-  /** Whether any other member has a loader, as far as this one knows. */
+  /** Whether any other member has a loader, as far as this member knows. */
   get areThere (): boolean {
     return this.#init.peers.loaders().length > 0
   }
 
-  /** @param asker - the member that wants the value @returns nothing where nobody has a loader @throws what the loader failed with, or why nobody could be asked */
+  /** @param asker - the member that wants the value @returns undefined if no member has a loader @throws the loader's error, or the reason why no member could be asked */
   async load (key: string, flight: Abortable & { throwIfAborted: () => void }, asker?: string): Promise<Loaded | undefined> {
     const { peers, log } = this.#init
     let failure: Error | undefined
@@ -73,10 +73,10 @@ export class OtherLoaders<V> {
   async #loadAt (id: string, key: string, caller: Abortable): Promise<Loaded | undefined> {
     const { name, cache, encoder, peers, clock } = this.#init
     const peer = peers.network.peer(id)
-    // the ping throws where no stream opens; else this node would ask as of an earlier version, and keep the value for seconds only
+    // the ping throws if no stream opens. Without it, this node would treat the member as an earlier version, and keep the value for seconds only
     if (peer.understands(LOADING) === undefined) await peer.call(PING, undefined)
     const isNew = peer.understands(LOADING) === true
-    // it may join a load that began earlier: what it brings is kept only if nothing was removed lately
+    // a member of an earlier protocol may join a load that began earlier, so its value is kept only if nothing was removed lately
     const check = isNew ? undefined : peers.takeOverCheck({ id, since: clock.now() - TAKE_OVER_WINDOW }, name, key, 0)
     const value = await peer.fetch(name, key, isNew ? cache.outdated(key, clock.now()) === undefined ? 'load' : 'reload' : 'forwarded', { caller })
     if (value === undefined) return undefined
@@ -86,7 +86,7 @@ export class OtherLoaders<V> {
     return { bytes: new Uint8Array(bytes), ttl, tags, isForNow: ttl === 0 || !mayKeep }
   }
 
-  /** For which keys a load waits that another member does for this one. */
+  /** Asks the member that loads `key` for this member which keys its load waits for. */
   waitsOf (key: string): Promise<KeyOfGroup[]> | undefined {
     const { name, peers } = this.#init
     const id = this.#underWay.get(key)
@@ -94,10 +94,10 @@ export class OtherLoaders<V> {
   }
 }
 
-/** What came of asking one member. 'too old' = its protocol has no such request. */
+/** The result of asking one member to load. 'too old' = its protocol has no such request. */
 export type LoadedAt<V> = { readonly value: V } | 'no loader' | 'too old'
 
-/** Has one member run its loader, whoever owns the key. Nobody keeps the value. @throws what the loader failed with, or why the member could not be asked */
+/** Has one member run its loader, whoever owns the key. Nobody keeps the value. @throws the loader's error, or the reason why the member could not be asked */
 export async function loadAt<V> (id: string, key: string, caller: Abortable, { name, peers, decode }: { name: string, peers: Peers, decode: (entry: Entry<V>) => V }): Promise<LoadedAt<V>> {
   const peer = peers.network.peer(id)
   if (peer.understands(LOADING) === undefined) await peer.touch()
@@ -113,11 +113,11 @@ export async function loadAt<V> (id: string, key: string, caller: Abortable, { n
   }
 }
 
-// What the owner of a key has of old, for a member that renews the value.
+// The owner's old value of a key, as the member that renews the value gets it.
 
 export interface Old<V> { readonly previous: LoadContext<V>['previous'], readonly fallback: Entry<V> | undefined, readonly tags: readonly string[] }
 
-/** For who renews the value, and, where its time is not over, in place of an error. Nothing where the owner cannot be asked, or writes otherwise. */
+/** Fetches the owner's old value: as the loader's `previous` and, while `staleIfError` allows, as the fallback for an error. Undefined if the owner has none, cannot be asked, or writes another format. */
 export async function oldAt<V> (owner: string, key: string, caller: Abortable, { name, cache, encoder, peers, clock }: Omit<OtherLoadersInit<V>, 'log'>): Promise<Old<V> | undefined> {
   const found = await peers.network.peer(owner).fetch(name, key, 'outdated', { caller }).catch(() => undefined)
   if (found === undefined || !encoder.isReadable(found.format, found.bytes)) return undefined

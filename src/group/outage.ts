@@ -1,21 +1,21 @@
-// Tells an outage of what a loader asks, such as a database, from single records that are bad. In an outage values stop coming that came at some rate
-// before: so this counts the values that would have come by now. Records that are bad leave the rate of the others as it is; and where all others are in
-// memory, so that nothing else is loaded, they are few of the gets.
+// Tells an outage of a loader's source, such as a database, from single bad records. In an outage, values that came at some rate stop
+// coming, so this counts the values that would have come by now. Bad records do not change the rate of the other keys. If all other keys are in
+// memory, so that nothing else is loaded, bad records account for few of the gets.
 
-/** Milliseconds over which the rate is taken, at least. */
+/** The rate is measured over spans of SPAN milliseconds, and never over less than LEAST_SPAN. */
 const SPAN = 10_000
 const LEAST_SPAN = 5_000
-/** A load may take so many times as long as most before it is missed. */
+/** A load is overdue when it has taken this many times as long as a typical load. */
 const PATIENCE = 3
 /** Milliseconds for which no load is overdue, however quick most are. */
 const LEAST_PATIENCE = 100
-/** How much a load counts in what is said of how long most take. */
+/** The weight of the latest load in the typical load time. */
 const NEWS = 0.1
-/** Different keys that failed, beyond which nobody counts. */
+/** Distinct failed keys are counted up to this number. */
 const MAX_KEYS = 5
-/** Failed loads, of the gets meanwhile: fewer are bad records. */
+/** If a smaller share of the gets than this ends in a failed load, the cause is taken to be bad records. */
 const FEW = 0.005
-/** Beyond so many it is no chance that they are more. */
+/** From this many failures on, a share above FEW is no coincidence. */
 const CLEAR = 12
 
 export class Outage {
@@ -24,18 +24,18 @@ export class Outage {
   running = 0
   readonly #failed = new Set<string>()
   #failures = 0
-  /** A load has failed with an error of its own since one last brought a value. */
+  /** A load has failed with an error of its own since the last load that brought a value. */
   #hasReason = false
-  /** So many failed that it is no matter of single records. */
+  /** So many loads have failed that single records cannot be the cause. */
   #isWide = false
   #count = 0
   #since: number | undefined
   #before = { count: 0, ms: 0 }
   /** Milliseconds that a load takes. */
   #typical = 0
-  /** Since then loads run, or have failed, and none has brought a value. */
+  /** Since this time, loads have been running or failing, and none has brought a value. */
   #waitingSince: number | undefined
-  /** Values a millisecond, and all gets, up to then. */
+  /** The rate of values per millisecond, and the count of all gets, at the time `#waitingSince`. */
   #rate = 0
   #getsBefore = 0
 
@@ -44,7 +44,7 @@ export class Outage {
     this.#gets = gets
   }
 
-  /** Different keys that failed since a load brought a value, up to {@link MAX_KEYS}; 0 where few of the gets meanwhile led to that. */
+  /** How many distinct keys have failed since a load brought a value, up to {@link MAX_KEYS}; 0 if the failures were few of the gets meanwhile. */
   get keys (): number {
     return this.#isWide || this.#areMany() ? this.#failed.size : 0
   }
@@ -54,17 +54,17 @@ export class Outage {
     return this.#waitingSince === undefined ? 0 : now - this.#waitingSince
   }
 
-  /** Whether loads run, and for longer than most take none has brought a value or failed. */
+  /** Whether loads are running, and none has brought a value or failed for much longer than a typical load takes. */
   isStuck (now: number): boolean {
     return this.running > 0 && !this.#hasReason && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
   }
 
-  /** Values that would have come meanwhile. */
+  /** How many values would have come meanwhile, at the earlier rate. */
   missed (now: number): number {
     return this.#rate * Math.max(0, this.waitingFor(now) - PATIENCE * this.#typical)
   }
 
-  /** This process stood still: nothing could come meanwhile. */
+  /** Restarts the wait after this process stood still, because no value could come meanwhile. */
   resumed (now: number): void {
     if (this.#waitingSince !== undefined) this.#waitingSince = now
   }
@@ -91,17 +91,17 @@ export class Outage {
     if (this.running > 0) this.#wait(now)
   }
 
-  /** @param hasReason - false = its callers have given up on it */
+  /** @param hasReason - false = the load did not fail itself: its callers gave up on it */
   failed (key: string, hasReason = true): void {
     this.#hasReason ||= hasReason
     this.running--
     this.#failures++
     if (this.#failed.size < MAX_KEYS) this.#failed.add(key)
-    // later the source is tried now and then only
+    // remember this: later the source is tried only now and then, so failures become few of the gets
     this.#isWide ||= this.#failures >= CLEAR && this.#areMany()
   }
 
-  /** Nobody wanted its value any more. */
+  /** A load has ended because nobody wanted its value any more. */
   left (now: number): void {
     this.running--
     if (this.running === 0 && this.#failed.size === 0) this.#waitingSince = undefined

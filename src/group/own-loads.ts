@@ -1,4 +1,4 @@
-// Loads in this process: once however many want the value, from who owned the key before where there is one.
+// Loads in this process. All who want a key share one load, which first asks the key's former owner, if there is one.
 
 import { Arrivals } from './arrivals.js'
 import { Entry } from '../cache/entry.js'
@@ -42,24 +42,24 @@ export interface OwnLoadsInit<V> {
 }
 
 /**
- * How long a value that was loaded in place of the owner waits to know what it may be kept under. Of a process that has just died that
- * takes a moment, but for a member that is busy; and without it the next get loads again.
+ * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died, finding that out
+ * takes only a moment, unless this member is busy. Without that answer the value is not kept, and the next get loads again.
  */
 const TOUCH_TIMEOUT = 1_000
-/** Former owners have answered by then. */
+/** Milliseconds that an adoption waits. Former owners have answered by then. */
 const ADOPTION_TIMEOUT = 1.5 * TAKE_OVER_TIMEOUT
-/** What a get brings in a group without a loader where there is no value. */
+/** The result of a get that finds no value in a group without a loader. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- it has no value of any type
 export const NOTHING = new Entry<any>(new Uint8Array())
-/** Whoever had claimed a key has not made its value: somebody else may. */
+/** The claimant of a key has not made its value, so somebody else may. */
 export class NotMadeError extends Error {}
 /** Why a key is loaded here. */
 interface Try {
-  /** Why the owner, which has tried, failed. */
+  /** The error with which the owner's own load failed. */
   readonly earlier?: Error | undefined
-  /** The member that wants the value; absent = this one. */
+  /** The member that wants the value; absent = this member. */
   readonly asker?: string | undefined
-  /** It was found out already that it may be loaded. */
+  /** The caller has already checked that the source may be tried. */
   readonly isGranted?: boolean
 }
 
@@ -70,12 +70,12 @@ export class OwnLoads<V> {
   readonly arrivals: Arrivals
   /** Keys that are being taken over. */
   readonly #adoptions = new Map<string, { readonly flight: Flight<Entry<V>>, readonly over: Promise<void> }>()
-  /** Values that came from former owners in place of the loader. */
+  /** Counts the values that came from former owners or second copies instead of the loader. */
   takenOver = 0
   readonly #init: OwnLoadsInit<V>
   #failures: Failures
   readonly #source: Source
-  /** Loads for owners of keys that have no loader. None of them is joined. */
+  /** Loads that this member runs for owners that have no loader. No request joins them. */
   readonly forOthers: Flights<Loaded>
   readonly #others: OtherLoaders<V>
 
@@ -97,7 +97,7 @@ export class OwnLoads<V> {
     return this.#init.loader.isThere
   }
 
-  /** This member has a loader, or may ask one that has. */
+  /** Whether this member has a loader, or may ask a member that has. */
   get canLoad (): boolean {
     return this.#init.loader.isThere || this.#others.areThere
   }
@@ -106,7 +106,7 @@ export class OwnLoads<V> {
     return this.#init.loader.counts
   }
 
-  /** The loader is another one now: what the one before it brings, and where it failed, counts no more. */
+  /** Call this when the loader was replaced: the previous loader's pending results and failures no longer count. */
   reconfigure (errorTtl: number): void {
     this.flights.detachAll()
     this.#failures = new Failures(this.#init.clock, errorTtl)
@@ -120,22 +120,22 @@ export class OwnLoads<V> {
     this.#source.stop()
   }
 
-  /** Failed loads were so much earlier. */
+  /** For tests: makes the remembered failures `ms` older. */
   age (ms: number): void {
     this.#failures.age(ms)
   }
 
-  /** As the owner into the main cache, else as a stand-in. @param caller - who leaves when it is aborted @param why - as far as the caller knows it */
+  /** Loads a key: into the main cache if this member owns it, else as a stand-in. @param caller - stops waiting when it is aborted @param why - the reason for the load, as far as the caller knows it */
   async load (key: string, caller?: Abortable, why: Try = {}): Promise<Entry<V>> {
     for (;;) {
       const flight = this.#flightFor(key, why)
-      // there is nothing yet, and nobody but the claimants waits for what is being made
+      // there is no value yet, and without a loader only claimants wait for a claimed key
       if (flight.isClaimed && !this.canLoad) return NOTHING
       try {
         return await flight.wait({ caller })
       } catch (err) {
         if (!(err instanceof NotMadeError)) throw err
-        // it was set in place of what was being made
+        // a set may have ended the claim and stored its own value
         const set = this.#init.cache.owned(key, this.#init.clock.now())
         if (set !== undefined) return set.apart()
       }
@@ -143,9 +143,9 @@ export class OwnLoads<V> {
   }
 
   /**
-   * For the owner of a key, which has no loader.
+   * Runs the loader for the owner of a key, which has no loader.
    *
-   * @param isOld - it has an old value @returns nothing where this member has no loader either
+   * @param isOld - the owner has an old value @returns undefined if this member has no loader either
    */
   loadFor (owner: string, key: string, caller: Abortable, isOld: boolean): Promise<Loaded> | undefined {
     const { loader } = this.#init
@@ -157,12 +157,12 @@ export class OwnLoads<V> {
     })).wait({ caller })
   }
 
-  /** For which keys a load waits that another member does for this one. */
+  /** Asks the member that loads `key` for this member which keys its load waits for. */
   waitsOf (key: string): Promise<KeyOfGroup[]> | undefined {
     return this.#others.waitsOf(key)
   }
 
-  /** Loads a value anew that is served until then. Nobody waits for it. */
+  /** Reloads a value in the background, while the old value is served. */
   refresh (key: string): void {
     const { clock } = this.#init
     if (!this.canLoad || this.flights.get(key) !== undefined || this.#failures.get(key, clock.now()) !== undefined) return
@@ -176,9 +176,9 @@ export class OwnLoads<V> {
   }
 
   /**
-   * A load goes on that began when this member owned the key, but its result is not kept: 1. the load
-   * begins; 2. the key goes to another member, is loaded and removed there; 3. it comes back. What is loaded in place of an owner
-   * that still is the owner is kept: of two that died together, one is found out first.
+   * A load goes on if its key went to another member, but its result is not kept: 1. the load
+   * begins; 2. the key goes to another member, is loaded and removed there; 3. the key comes back. A value loaded in place of an owner
+   * that still is the owner is kept: when two members die together, the ring changes for one of them first.
    */
   onRingChange (): void {
     const { peers } = this.#init
@@ -190,9 +190,9 @@ export class OwnLoads<V> {
     }
   }
 
-  /** A failure that is remembered says nothing about what comes after a removal. */
+  /** Forgets the failures of removed keys: a failure says nothing about a load after the removal. */
   forgetFailures (removal: Removal): void {
-    // which tags a value would have had is not known when there is none
+    // a failed load has no tags, so the removal of a tag clears all failures
     for (const failures of [this.#failures, this.#source]) {
       if (removal.kind !== 'keys') failures.clear()
       else for (const key of removal.keys) failures.forget(key)
@@ -209,24 +209,24 @@ export class OwnLoads<V> {
     this.takenOver++
   }
 
-  /** Takes a value over that a former owner brings. @returns whether this node has one then */
+  /** Takes over a value that a former owner sends. @returns whether this node then has a value for the key */
   takeOver ({ key, bytes, ttl, tags, age }: SentValue): boolean {
     if (!this.#init.peers.isOwner(key)) return false
     if (!this.#isHere(key)) this.#takeOver(key, { bytes, ttl, tags, age })
     return true
   }
 
-  /** Takes keys of this node's over that a former owner offers. @returns whether this node has each of them then */
+  /** Takes over keys that this node owns and a former owner offers. @returns for each key, whether this node then has its value */
   async adoptMany (keys: readonly string[], from: string): Promise<boolean[]> {
     await this.arrivals.expect(keys, from)
     return Promise.all(keys.map(async key => this.#isHere(key) || await this.adopt(key, from)))
   }
 
-  /** Takes a key of this node's over, if a former owner still has it. @returns whether this node has it then */
+  /** Takes over a key that this node owns, if a former owner still has its value. @returns whether this node then has the value */
   async adopt (key: string, from: string): Promise<boolean> {
     if (!this.#init.peers.isOwner(key)) return false
     if (this.#isHere(key)) return true
-    // several may offer it at once: only who wants its value is one more to wait for it
+    // several members may offer the key at once. They share one adoption, so that each further waiter of the flight is a real get
     const adoption = this.#adoptions.get(key)?.over ?? this.#adopt(key, from)
     await adoption
     return this.#isHere(key)
@@ -234,7 +234,7 @@ export class OwnLoads<V> {
 
   #adopt (key: string, from: string): Promise<void> {
     const flight = this.flights.get(key) ?? this.flights.start(key, flight => this.#run(key, flight, from))
-    // what there is not to take over, whoever wants it loads: that may take its time, and the other keys of the offer are not to wait for it
+    // if there is nothing to take over, a get that has joined loads the key. That may take long, and the other keys of the offer must not wait for it
     const over = flight.wait({ timeout: ADOPTION_TIMEOUT }).then(() => {}, () => {}).finally(() => { this.#adoptions.delete(key) })
     this.#adoptions.set(key, { flight, over })
     return over
@@ -245,10 +245,10 @@ export class OwnLoads<V> {
     return joinable(this.flights, key, peers, clock) ?? this.flights.start(key, flight => this.#run(key, flight, undefined, why))
   }
 
-  /** @param offeredBy - the member that has it, where nobody waits for the value yet: if it has not, the value is loaded only if somebody does by then */
+  /** @param offeredBy - the member that offers the value, when no get waits for it yet. If that member has no value after all, the key is loaded only if a get waits by then */
   async #run (key: string, flight: Flight<Entry<V>>, offeredBy?: string, why: Try = {}): Promise<Entry<V>> {
     const { cache, loader, peers, clock } = this.#init
-    // the others may just be asked whether second copies of a member that has gone are safe
+    // this member may be asking the others right now whether the second copies of a member that has gone are safe
     if (cache.secondItems > 0 && clock.now() >= peers.standing.until) await peers.regain()
     const owner = peers.owner(key)
     const isStandIn = owner !== undefined && owner !== peers.self
@@ -256,7 +256,7 @@ export class OwnLoads<V> {
       flight.strayedAt = clock.now()
       flight.inPlaceOf = owner
     }
-    // a get that had asked the owner in vain goes on here in the very tick in which this member inherits the value, before or after it does
+    // a get that asked the owner in vain may continue here in the very tick in which this member inherits the value, before or after it inherits
     const owned = (): Entry<V> | undefined => isStandIn ? undefined : cache.owned(key, clock.now())?.apart()
     const here = owned() ?? secondHere(this.#init, key, isStandIn ? owner : undefined)
     const second = here instanceof Promise ? await here ?? owned() : here
@@ -267,10 +267,10 @@ export class OwnLoads<V> {
     }
     // 1. the others are asked whether a second copy counts; 2. its owner is given up, one of many on a machine; 3. the copy is this member's own now, or waits for the next owner
     if (here instanceof Promise && peers.owner(key) !== owner) return this.#run(key, flight, offeredBy, why)
-    // asked for while the load runs
+    // ask for the lease now, so that the answer comes while the load runs
     const footing = isStandIn ? this.#footing(owner) : undefined
     try {
-      // the new owner may not have the group yet, and we still have the value: contact with it is all that is missing
+      // the new owner may not have the group yet, and this member still has the value: it only needs contact with that owner to serve it
       if (footing !== undefined && cache.isMoved(key) && typeof await footing === 'object') {
         const copy = cache.copy(key, clock.now())
         if (copy !== undefined) return copy.apart()
@@ -281,9 +281,9 @@ export class OwnLoads<V> {
       const arrived = questions.length === 0 ? undefined : cache.owned(key, clock.now())
       if (arrived !== undefined) return arrived.apart()
       const moved = questions[0]?.nowhere.has(key) === true ? undefined : await this.#fetchMoved(key, flight, offeredBy)
-      // the adoption is one of those that wait, unless its time was up; after a removal there may be another flight, with an adoption of its own
+      // the adoption counts as one waiter, unless it has timed out; after a removal there may be another flight, with an adoption of its own
       if (moved === undefined && offeredBy !== undefined && flight.waiters === Number(this.#adoptions.get(key)?.flight === flight)) {
-        // in this tick: nobody may join it any more
+        // abort in this tick, so that no get joins the flight any more
         flight.abort(NOT_LOADED)
         throw NOT_LOADED
       }
@@ -310,15 +310,15 @@ export class OwnLoads<V> {
   #storeOwned (key: string, content: Loaded, mayKeep: boolean): Entry<V> {
     const { cache } = this.#init
     const isForNow = content.isForNow === true
-    // the one before it is old by now, and this is what came of loading it anew
+    // the new value must not be kept, and it supersedes the old value, so remove that too
     if (mayKeep && isForNow) cache.remove(key)
     return cache.storeOwned(key, content, { keep: mayKeep && !isForNow })
   }
 
-  /** Does what brings a value, unless that has failed a moment ago, or its source has failed so often that others are to try first; see source.ts. */
+  /** Runs `work`, unless the key failed a moment ago, or the source has failed so often that this key must wait for a later try; see source.ts. */
   async unlessFailed<T> (key: string, flight: { readonly isUntouched: boolean }, work: () => T | Promise<T>, { earlier, isGranted = false }: Try = {}): Promise<T> {
     const failure = this.#failures.get(key, this.#init.clock.now()) ?? (isGranted ? undefined : this.#source.refusal(key, { hasOld: this.#hasOld(key), earlier }))
-    // of a second try, the owner's own failure tells more than that of another key
+    // a retry after the owner's failure throws the error unchanged, so that the caller can prefer the owner's error to that of another key
     if (failure !== undefined) throw earlier !== undefined || !(failure instanceof LoadError) || failure.key === key ? failure : new LoadError({ group: this.#init.name, key, cause: failure.cause })
     try {
       const loaded = await work()
@@ -341,7 +341,7 @@ export class OwnLoads<V> {
     return (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined
   }
 
-  /** What a former owner of a key of ours still has, or else the second copy of another member's value. */
+  /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. */
   async #fetchMoved (key: string, flight: Flight<Entry<V>>, offeredBy?: string): Promise<Loaded | undefined> {
     const { former, peers } = this.#init
     const fetching = peers.isOwner(key) ? former.fetch(key, FIRST_MOVED, flight, offeredBy) : former.fetchSecond(key, flight)
@@ -352,26 +352,26 @@ export class OwnLoads<V> {
     return moved
   }
 
-  /** Under what a stand-in for `owner` may be kept; undefined when that is not known in time. */
+  /** Finds the lease under which a stand-in for `owner` may be kept; undefined when that is not known in time. */
   #footing (owner: string): Promise<Lease | 'dead' | 'lost' | undefined> {
     const { peers, clock } = this.#init
     return within(clock, TOUCH_TIMEOUT, peers.network.peer(owner).touch(), () => undefined)
   }
 }
 
-// Which flights a get may join that begins now.
+// Decides which flights a new get may join.
 
 /**
- * Milliseconds. A member that does not confirm a removal is waited for during MAX_STANDSTILL at the least, and a value may come through two
- * flights, of who asks and of who loads.
+ * Milliseconds. A removal waits at least MAX_STANDSTILL for a member that does not confirm it, and a value may pass through two
+ * flights: the asker's and the loader's.
  */
 const MOMENT = MAX_STANDSTILL / 4
 
 /**
- * The flight for a key, if it may be joined. While an owner answers, its answer is worth something only as long as there is contact. But 1. the
+ * Returns the flight for a key, if a get may join it. An answer of the owner counts only as long as there is contact with the owner. But 1. the
  * owner cannot be reached from here, and the value is loaded in its place; 2. the key is removed, and this member, which does not confirm, is waited
- * out; 3. a get begins here: it must not be answered with what that load brings. So such a flight is joined in its first moment, and later only if
- * this member would have been told.
+ * out; 3. a get begins here: it must not be answered with the result of that load. So a get joins such a flight in its first moment, and later only if
+ * this member would have been told of a removal.
  */
 export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers, 'isTold'>, clock: Clock): Flight<T> | undefined {
   const flight = flights.get(key)
@@ -382,9 +382,9 @@ export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers
   return undefined
 }
 
-// Failed loads that are remembered for a moment, so that an origin that is down is not asked for every get. Each holds on to
-// some 8 KiB: the stack of an error keeps what the frames were about until somebody reads it. So one whose time is over goes
-// at the group's next load, whatever key that is of.
+// Remembers failed loads for a moment, so that an origin that is down is not asked for every get. Each failure holds on to
+// some 8 KiB: the stack of an error keeps its frames' objects alive until somebody reads it. So the group's next load, of any
+// key, drops the failures that have expired.
 
 interface RememberedFailure {
   error: Error
@@ -395,16 +395,16 @@ export class Failures {
   readonly #clock: Clock
   /** Milliseconds. */
   readonly #ttl: number
-  /** The oldest one first, whose time is over first. */
+  /** Ordered by age, so the first failure expires first. */
   readonly #failures = new Map<string, RememberedFailure>()
 
-  /** @param ttl - milliseconds for which one is remembered; 0 = none is */
+  /** @param ttl - milliseconds for which a failure is remembered; 0 = none is */
   constructor (clock: Clock, ttl: number) {
     this.#clock = clock
     this.#ttl = ttl
   }
 
-  /** Failures that are held; some may be over since the last load. */
+  /** How many failures are held; some may have expired since the last load. */
   get size (): number {
     return this.#failures.size
   }

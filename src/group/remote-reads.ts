@@ -1,4 +1,4 @@
-// Values of keys that other members own: who is asked, and what becomes of the answer. Without a promise on the way.
+// Gets of keys that other members own: chooses the member to ask, and handles its answer. The usual path creates no promise.
 
 import { MAX_ASKED } from '../constants.js'
 import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isAnswer, isCircular, isLoadFailure, messageOf } from '../errors.js'
@@ -17,7 +17,7 @@ import type { Peers } from './peers.js'
 import type { GroupSettings } from './settings.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Milliseconds until the others have given up, too, whom this node has: each judges for itself, within half a second of the others. */
+/** Milliseconds until the others have also given up a member that this node has given up: each judges for itself, within half a second of the others. */
 const VERDICTS_WITHIN = 600
 
 export interface RemoteReadsInit<V> {
@@ -33,22 +33,22 @@ export interface RemoteReadsInit<V> {
   checkOpen: () => void
   /** @param earlier - why the members asked before could not answer */
   loadHere: (key: string, flight: Flight<Entry<V>>, earlier: Error) => Promise<Entry<V>>
-  /** For a member without a loader, when the owner had nothing. */
+  /** Asks the members that load the group. A member without a loader calls this when the owner had no value. */
   fromLoaders: (flight: Flight<Entry<V>>) => Promise<Entry<V>>
   /** See {@link Flights.changes}. */
   changes: () => number
 }
 
-/** What a member has answered for keys of a batch: to be gone through once, in their order. */
+/** A member's answer for keys of a batch. Read it once, in the order of the keys. */
 export interface Found<V> {
-  /** Whether the next key has a value here; else it takes the way of a single get. */
+  /** Moves to the next key, and says whether the answer has its value. A key without a value becomes a single get. */
   next (): boolean
-  /** The value, of which a copy is kept as of any other. Throws what the codec throws. */
+  /** Decodes the current value, and keeps a copy as a single get would. Throws what the codec throws. */
   take (key: string): V
 }
 
 export class RemoteReads<V> {
-  /** Requests that brought neither a value nor the failure of a load. */
+  /** Counts the requests that brought neither a value nor the failure of a load. */
   unanswered = 0
   readonly #init: RemoteReadsInit<V>
 
@@ -61,13 +61,13 @@ export class RemoteReads<V> {
     this.#ask(owner, 1, flight)
   }
 
-  /** Asks the owner of many keys for what it simply has. Nothing comes of it where that member cannot say. */
+  /** Asks the owner of many keys for the values that it has without a load. Gives undefined if the answer has another count or format. */
   async askMany (owner: string, keys: readonly string[]): Promise<Found<V> | undefined> {
     const { name, peers, encoder, changes, settings: { hot } } = this.#init
     const before = changes()
     const values = await peers.network.peer(owner).call(GET_MANY, { group: name, keys })
     if (values.count !== keys.length || values.format !== encoder.format) return undefined
-    // 1. the ring changes; 2. the former owner is asked, and has not heard of that; 3. the new owner removes the value, and waits for no lease of the former one
+    // 1. the ring changes; 2. the former owner is asked, and has not heard of that; 3. the new owner removes the value, and waits for no lease of the former owner
     const isOwners = (key: string): boolean => !peers.hasChanged || peers.owner(key) === owner
     return {
       next: () => values.next(),
@@ -81,26 +81,26 @@ export class RemoteReads<V> {
     const bytes = values.value
     const value = cache.decodeOnce(bytes)
     counts.peerHits++
-    // who has asked for it since then has it from the same member, later
+    // keep an existing copy: a get that asked since then got it from the same member, later
     if (isWorthACopy && !cache.hasCopy(key)) cache.storeCopy(key, { bytes, ttl: values.ttl, tags: values.tags }, { keep: true, lease: values.lease })
     return value
   }
 
-  /** @param turn - 1 for the first one that is asked, 2 for the next one, and so on */
+  /** @param turn - 1 for the first member that is asked, 2 for the next, and so on */
   #ask (member: string, turn: number, flight: Flight<Entry<V>>, ask: 'get' | 'forwarded' = 'get'): void {
     const { name, peers, counts } = this.#init
     counts.peerGets++
     peers.network.peer(member).ask(name, flight.key, ask, traced(new Asked(this, member, turn, flight)))
   }
 
-  /** Keeps a copy of what a member answered, if it is one to be kept. */
+  /** Lands the flight with a member's answer, and keeps a copy if that is allowed and worthwhile. */
   answered (member: string, turn: number, flight: Flight<Entry<V>>, value: Value | undefined): void {
     if (value === undefined && !this.hasLoader) {
       flight.follow(this.#init.fromLoaders(flight))
       return
     }
     if (value === undefined) {
-      // before that member's news of it has arrived
+      // the member has no loader, and its announcement of that has not arrived
       if (this.#init.peers.lacksLoader(member)) this.failed(member, turn, flight, new GroupNotFoundError(this.#init.name))
       else this.failed(member, MAX_ASKED, flight, new Error(`${member} has no value, and found nobody who loads it`))
       return
@@ -115,14 +115,14 @@ export class RemoteReads<V> {
     try {
       copy = cache.storeCopy(flight.key, value, { keep, lease: value.lease })
     } catch (err) {
-      // there was no memory for it; nobody else would tell those who wait
+      // there was no memory for the copy; nothing else would tell the waiters
       flight.fail(err)
       return
     }
     try {
       cache.readAhead(copy)
     } catch (cause) {
-      // it is written as newer code does it, or by another codec without a name
+      // newer code wrote the value, or another codec without a name did
       cache.remove(flight.key)
       this.failed(member, MAX_ASKED, flight, new Error(`what ${member} answered cannot be decoded: ${messageOf(cause)}`, { cause }))
       return
@@ -136,7 +136,7 @@ export class RemoteReads<V> {
     counts.peerErrors++
     if (!isLoadFailure(err)) this.unanswered++
     if (isWithoutGroup(err)) peers.lacksGroup(member)
-    // 1. this node gives the owner up; 2. its successor, which has not yet, loads in its place; 3. it has, and loads as the owner
+    // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads as a stand-in; 3. the successor gives the owner up too, and loads again as the owner
     if (turn === 1 && isGivenUp(err) && !peers.members.includes(member)) {
       const timer = clock.setTimeout(() => { this.#goOn(member, turn, flight, err) }, VERDICTS_WITHIN)
       flight.whenAborted(() => { clock.clearTimeout(timer) })
@@ -159,7 +159,7 @@ export class RemoteReads<V> {
     }
   }
 
-  /** What was loaded here for others while this get waited for a member that could not answer. */
+  /** Finds a value that was loaded here for others while this get waited for a member that could not answer. */
   #held (key: string): Entry<V> | undefined {
     const { cache, clock, peers } = this.#init
     const now = clock.now()
@@ -167,8 +167,8 @@ export class RemoteReads<V> {
   }
 
   /**
-   * Who is asked when a member could not be. A successor that is only silent ends it: waiting for a third one in vain would take longer
-   * than a load. The ring may have another owner by now, whose successor is not to load: where the member is off it, that is who is asked.
+   * Chooses the member to ask after `member` has failed. A successor that is merely silent ends the search: waiting in vain for a third member would take longer
+   * than a load. If `member` is off the ring by now, the key's new owner is asked, because that owner's successor must not load.
    */
   #next (member: string, turn: number, key: string, failure: Error): string | undefined {
     const { peers } = this.#init
@@ -177,12 +177,12 @@ export class RemoteReads<V> {
     return inPlaceOf(member, key, peers)
   }
 
-  /** Whether a get goes on elsewhere after a member's failure: returns the failure, or throws what ends the get. */
+  /** Decides whether a get goes on elsewhere after a member's failure: returns the failure if so, else throws the error that ends the get. */
   mayGoOn (err: unknown): Error {
     const { name, settings, log, checkOpen } = this.#init
     const failure = err instanceof Error ? err : new Error(String(err))
     checkOpen()
-    // a busy member is not helped by its requests going elsewhere: they would take the next one down as well
+    // sending a busy member's requests elsewhere does not help: they would take the next member down as well
     if (failure instanceof OverloadedError) throw failure
     if (isLoadFailure(failure) && (!settings.loadLocallyOnLoadError || isCircular(failure) || isAnswer(failure))) throw failure
     log('a get in group %s goes on elsewhere - %e', name, failure)
@@ -205,7 +205,7 @@ export class RemoteReads<V> {
   }
 }
 
-/** What a failure leads to belongs to the get, and not to whoever opened the stream that it came on. */
+/** Runs the failure handler in the get's trace context, not in the context of the code that opened the stream. */
 function traced (receiver: Receiver): Receiver {
   if (!LOAD.start.hasSubscribers) return receiver
   return {
@@ -218,7 +218,7 @@ function traced (receiver: Receiver): Receiver {
   }
 }
 
-/** Who answers for a key in place of a member that cannot: its successor, or the new owner if the ring has changed meanwhile. */
+/** The member that answers for a key when `member` cannot: its successor, or the new owner if the ring has changed meanwhile. */
 export function inPlaceOf (member: string, key: string, peers: Pick<Peers, 'owner' | 'after'>): string | undefined {
   const owner = peers.owner(key)
   return owner === member ? peers.after(key, member) : owner
@@ -229,12 +229,12 @@ export function isGone (failure: unknown): boolean {
   return failure instanceof PeerUnreachableError && failure.refused
 }
 
-/** Whether it answers that it has not the group. */
+/** Whether the member answered that it lacks the group. */
 function isWithoutGroup (err: unknown): boolean {
   return err instanceof GroupNotFoundError
 }
 
-/** Whether it does not answer, be it frozen or cut off. */
+/** Whether the member does not answer, because it is frozen or cut off. */
 function isGivenUp (err: unknown): boolean {
   return err instanceof PeerUnreachableError && !err.refused
 }

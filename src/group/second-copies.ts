@@ -1,4 +1,4 @@
-// The second copy that this member has of a value whose owner cannot be asked.
+// Looks up this member's second copy of a value whose owner cannot be asked.
 
 import { MISSED_MARGIN } from '../constants.js'
 import type { Entry } from '../cache/entry.js'
@@ -13,10 +13,10 @@ export interface SecondCopiesInit<V> {
 }
 
 /**
- * Until an owner that is silent is given up, it may remove the value, and this member, which it does not reach, hears of that from the others: they are asked once for all values.
+ * Until a silent owner is given up, it may remove the value without reaching this member. So this member asks the others for removals, once for all values.
  *
- * @param owner - undefined = whoever it was
- * @returns at once what certainly counts, and nothing where there is none
+ * @param owner - undefined = any owner
+ * @returns the copy, without a promise if it is certainly valid; undefined if there is no valid copy
  */
 export function secondHere<V> ({ cache, peers, clock }: SecondCopiesInit<V>, key: string, owner?: string): Entry<V> | undefined | Promise<Entry<V> | undefined> {
   const now = clock.now()

@@ -1,4 +1,4 @@
-// The options of a group, checked, with their defaults.
+// Checks the options of a group, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { markAs } from '../codec/built-in.js'
@@ -13,7 +13,7 @@ import type { Codec, GroupOptions, HotOptions, StaleFor } from '../interface/gro
 
 export interface GroupSettings<V> {
   load: GroupOptions<V>['load']
-  /** As it was given, to be read and not to be called. */
+  /** `load` as the user gave it. Only its source text is read; it is never called. */
   source: ((...args: never[]) => unknown) | undefined
   loadMany: GroupOptions<V>['loadMany']
   maxBatch: number
@@ -38,7 +38,7 @@ const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'maxConcurrentLoads', 'loadTimeout', 'loadLocallyOnLoadError', 'copies'
 ]
 
-/** @param clone - where the options do not say it @throws InvalidParametersError naming the option, what was expected and what came */
+/** @param clone - the default for the option `clone` @throws InvalidParametersError naming the option, what was expected and what came */
 export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false): GroupSettings<V> {
   const known = optionsObject<GroupOptions<V>>('group options', options, KNOWN)
   if (known.load !== undefined && known.loadMany !== undefined) throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
@@ -81,7 +81,7 @@ function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>
 
 function codecOption<V> (codec: Codec<V> | undefined): Codec<V> {
   if (codec === undefined) return messagePack<V>()
-  // a codec may carry members of its own
+  // a codec may have further properties of its own
   const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
   return markAs(known, {
     encode: methodOption(known, 'encode', 'codec.encode'),

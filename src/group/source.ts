@@ -1,31 +1,31 @@
-// When a source that fails is asked again: less often than its callers ask, and soon after it is well.
+// Decides when a failing source is tried again: less often than callers ask, and soon after it recovers.
 //
 // - A key that fails again and again is tried after pauses that grow.
-// - Where one key after the other fails, and none is loaded, the source is down. Then a key that has failed, or has an old value, is not tried for itself:
-//   one of them is, now and then, for all. A key that has neither has its first try in any case, for it may be that only the others are not there.
-// - With the first load that brings a value all may be tried again, and those that were answered with an old value meanwhile are renewed at once.
+// - When one key after the other fails, and none is loaded, the source is down. Then keys that have failed, or have an old value, are not tried individually:
+//   now and then one such key is tried for all. Any other key always gets its first try, because perhaps only the failed keys are bad.
+// - After the first load that brings a value, all keys may be tried again. Keys that were answered with an old value meanwhile are renewed at once.
 
 import { MAX_REMEMBERED_FAILURES } from '../constants.js'
 import { isAnswer } from '../errors.js'
 import { putLast } from '../limits.js'
 import type { Clock, Timer } from '../clock.js'
 
-/** Failures in a row after which the next try is at once: a passing fault costs nobody a wait. */
+/** A key may fail this many times in a row without a pause, so that a passing fault makes nobody wait. */
 const FREE_TRIES = 3
-/** Milliseconds: after the n-th failure beyond these, min(LONGEST_PAUSE, FIRST_PAUSE · 2ⁿ⁻¹). Values are to be new within a second after the source is well. */
+/** The pause after the n-th further failure is min(LONGEST_PAUSE, FIRST_PAUSE · 2ⁿ⁻¹) ms. Values should be fresh within a second after the source recovers. */
 const FIRST_PAUSE = 100
 const LONGEST_PAUSE = 800
 /** The source is down when so many keys have failed in a row, over so many milliseconds. */
 const KEYS_IN_A_ROW = 5
 const TIME_IN_A_ROW = 250
-/** Milliseconds between two tries then. */
+/** Milliseconds between two tries while the source is down. */
 const PROBE_PAUSE = 700
-/** Milliseconds for which values are tried in place of their owners before one of them has come: queries may never be answered. From then on there is a try in each PROBE_PAUSE. */
+/** For this many milliseconds without a success, this member retries every key whose owner's load failed. After that it retries one key per PROBE_PAUSE, because queries may never be answered. */
 const IN_VAIN = 1_000
-/** Milliseconds after which a failure counts for nothing, and a key is wanted no more that was asked for in vain. Until then it is tried without another get, though never more often than it was asked for. */
+/** Milliseconds after which a failure, and a key that was asked for in vain, are forgotten. Until then the key is retried without another get, though never more often than it was asked for. */
 const REMEMBERED_FOR = 60_000
 const LOOK_EVERY = 100
-/** Of those that are renewed when the source is well again, so many at a time; each has to wait for its turn as any other load. */
+/** After the source recovers, at most this many keys are renewed at a time. Each waits for its turn like any other load. */
 const MAX_RENEWED = 1_000
 
 /** A group answers with old values, because loading fails. */
@@ -39,29 +39,29 @@ export interface SourceInit {
   clock: Clock
   /** Loads a key for which nobody waits. */
   load: (key: string) => void
-  /** Old values are answered because loading fails; undefined = that is over. */
+  /** Called when the group begins to answer with old values because loading fails, and with undefined when that is over. */
   onOld: (old: OldAnswers | undefined) => void
 }
 
-/** What is known of a key that failed. */
+/** The record of a key that failed. */
 interface Trouble { since: number, failures: number, error: Error, at: number, nextAt: number, isOld: boolean }
 
 export interface Wish {
   /** There is an old value to answer with. */
   readonly hasOld: boolean
-  /** Why the owner, which has tried, failed. */
+  /** The error with which the owner's own load failed. */
   readonly earlier?: Error | undefined
 }
 
 export class Source {
   readonly #init: SourceInit
   readonly #troubles = new Map<string, Trouble>()
-  /** Keys with an old value that could not be renewed, and others that were not tried when they were asked for: how often that was. */
+  /** The keys to retry: their old value could not be renewed, or their load was refused. `times` counts the refused gets. */
   readonly #wanted = new Map<string, { askedAt: number, times: number }>()
-  /** Since a value was loaded last. */
+  /** The failures since the last successful load. */
   #row: { readonly since: number, readonly keys: Set<string>, last: Error } | undefined
   #probeAt = -Infinity
-  /** Tries in place of owners that failed: since when none has brought a value. */
+  /** Retries of loads that failed at their owners: since when no retry has brought a value, and when the next is allowed. */
   readonly #second = { since: -Infinity, nextAt: -Infinity }
   #old: OldAnswers | undefined
   #timer: Timer | undefined
@@ -70,12 +70,12 @@ export class Source {
     this.#init = init
   }
 
-  /** Whether it is down. */
+  /** Whether the source is down. */
   #isDown (now: number): boolean {
     return this.#row !== undefined && this.#row.keys.size >= KEYS_IN_A_ROW && now - this.#row.since >= TIME_IN_A_ROW
   }
 
-  /** Why a key is not to be loaded now; undefined = it may be, and is then. */
+  /** Returns the error with which to refuse a load now; undefined = the caller may load the key, and this counts as its try. */
   refusal (key: string, { hasOld, earlier }: Wish): Error | undefined {
     if (earlier === undefined && this.#row === undefined && this.#troubles.size === 0) return undefined
     const now = this.#init.clock.now()
@@ -84,7 +84,7 @@ export class Source {
     const isPast = trouble !== undefined && now - trouble.at >= REMEMBERED_FOR
     if (earlier !== undefined && (isDown || now < this.#second.nextAt)) {
       const error = trouble?.error ?? this.#row?.last ?? earlier
-      // if its owner cannot be asked next time, this process does not try it for the first time
+      // record a failure, so that the key gets no free first try here if its owner cannot be asked next time
       if (trouble === undefined) putLast(this.#troubles, key, { since: now, failures: 1, error, at: now, nextAt: now, isOld: hasOld }, MAX_REMEMBERED_FAILURES)
       return error
     }
@@ -107,7 +107,7 @@ export class Source {
 
   failed (key: string, error: Error, { hasOld }: Pick<Wish, 'hasOld'>): void {
     const now = this.#init.clock.now()
-    // it is there, and says that it has nothing
+    // the source is up, and says that it has no such value
     if (isAnswer(error)) {
       this.#noteWell(now)
       return
@@ -119,7 +119,7 @@ export class Source {
     this.#row.last = error
     if (this.#row.keys.size < KEYS_IN_A_ROW) this.#row.keys.add(key)
     if (this.#isDown(now)) this.#probeAt = Math.max(this.#probeAt, now + PROBE_PAUSE)
-    // tried by itself, it is not asked for
+    // note the key for renewal, but with 0 times: a try is not a further get
     if (hasOld && !this.#wanted.has(key)) this.#want(key, now, 0)
     if (hasOld && this.#old === undefined && (failures > 1 || this.#isDown(now))) {
       this.#old = { since: Date.now() - (now - Math.min(since, this.#row.since)), reason: error }
@@ -134,7 +134,7 @@ export class Source {
     this.#noteWell(this.#init.clock.now())
   }
 
-  /** It has brought a value, or said that there is none. */
+  /** The source has brought a value, or said that there is none. */
   #noteWell (now: number): void {
     if (this.#isDown(now)) this.#troubles.clear()
     this.#row = undefined
@@ -145,19 +145,19 @@ export class Source {
     }
   }
 
-  /** A key was removed: what comes next is another value. */
+  /** Forgets a removed key: its next load is for another value. */
   forget (key: string): void {
     this.#troubles.delete(key)
     this.#wanted.delete(key)
   }
 
-  /** All keys were, or may have been. */
+  /** Forgets all keys, because all were removed, or may have been. */
   clear (): void {
     this.#troubles.clear()
     this.#wanted.clear()
   }
 
-  /** The group is no more, or has another source. */
+  /** Call this when the group closes or gets another loader. */
   stop (): void {
     this.clear()
     this.#row = undefined
@@ -173,7 +173,7 @@ export class Source {
     this.#timer ??= this.#init.clock.setTimeout(this.#look, LOOK_EVERY)
   }
 
-  /** Tries what was wanted, as far as it may be tried by now. */
+  /** Loads the wanted keys that may be tried by now. */
   readonly #look = (): void => {
     this.#timer = undefined
     const { clock, load } = this.#init

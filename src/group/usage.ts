@@ -1,27 +1,27 @@
-// What a node notices of the gets of its callers, for who looks at the cluster: which keys they ask for most, how long they wait, and how the loads went.
-// Of many gets a few are looked at, and count for the others. See metrics/figures.ts.
+// Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, how long they wait, and how the loads went.
+// Only a sample of the gets is measured, and stands for the rest. See metrics/figures.ts.
 
 import { DroppedValues } from './dropped-values.js'
 import { Outage } from './outage.js'
 import type { WaitCounts } from '../wire/figures.js'
 
-/** Gets until one is looked at while nobody wants to know. */
+/** The countdown's start while nobody watches: so large that hardly any get calls `look`. */
 const RESTING = 1_000_000_000
-/** Gets in a second that are looked at, about. */
+/** About this many gets are sampled per second. */
 const LOOKED_AT = 500
 
 export class Usage {
-  /** Counts down with each get of a key: below 0 it is looked at. */
+  /** Counts down with each get of a key. The get that takes it below 0 is sampled. */
   left = RESTING
   readonly keys = new HotKeys()
   readonly waits = new Waits()
-  /** Gets that the next look stands for; 0 = nobody wants to know. */
+  /** How many gets the next sample stands for; 0 = nobody watches. */
   #step = 0
-  /** In this second. */
+  /** The samples in this second, and the gets that they stand for. */
   #looks = 0
   #gets = 0
 
-  /** To be called each second while somebody wants to know which keys are asked for most. */
+  /** Call this each second while somebody watches which keys are asked for most. */
   watch (): void {
     if (this.#step === 0) this.left = 0
     this.#step = Math.max(1, Math.round(this.#gets / LOOKED_AT))
@@ -35,7 +35,7 @@ export class Usage {
     this.keys.clear()
   }
 
-  /** Looks at a get. */
+  /** Samples a get. */
   look (group: string, key: string): void {
     if (this.#step === 0) {
       this.left = RESTING
@@ -43,20 +43,20 @@ export class Usage {
     }
     this.keys.asked(group, key, this.#step)
     this.#gets += this.#step
-    // many more come than in the last second
+    // many more gets come than in the last second
     if (++this.#looks % (2 * LOOKED_AT) === 0) this.#step *= 2
-    // not every so many: gets may come in a rhythm, in which some keys would never have their turn
+    // sample at random intervals: gets may come in a rhythm in which a fixed interval would always miss some keys
     this.left = Math.floor(Math.random() * (2 * this.#step - 1))
   }
 
-  /** Gets a second of a key, by what is counted of it. @param seconds - since the counting began */
+  /** Converts a key's fading count to gets per second. @param seconds - the time since the counting began */
   static rateOf (count: number, seconds: number): number {
     const whole = Math.floor(seconds)
     return count / (SECOND_LATER * (1 - SECOND_LATER ** whole) / (1 - SECOND_LATER) + seconds - whole)
   }
 }
 
-/** What counts of a get a second later. */
+/** Each second, the counts fade by this factor. */
 const SECOND_LATER = 0.9
 
 /** A key that is asked for often. */
@@ -76,7 +76,7 @@ export function shownKey (key: string): string {
   return key.length > MAX_SHOWN ? `${key.slice(0, MAX_SHOWN).toWellFormed()}…` : key
 }
 
-/** What counts less is forgotten. */
+/** A key whose count fades below this is forgotten. */
 const NOTHING_LEFT = 0.1
 
 /** Finds the keys that are asked for most: the Space-Saving algorithm (Metwally et al., 2005), with counts that fade, so that keys which are no longer hot give way. */
@@ -101,7 +101,7 @@ export class HotKeys {
     return [...this.#counts.values()].sort((a, b) => b.gets - a.gets).slice(0, count).map(hot => ({ ...hot }))
   }
 
-  /** To be called at even intervals. @param part - of each count that is left */
+  /** Fades all counts; call this at even intervals. @param part - the share of each count that remains */
   age (part: number): void {
     for (const [id, hot] of this.#counts) {
       hot.gets *= part
@@ -127,12 +127,12 @@ export class HotKeys {
 /** Milliseconds that belong to the first bucket. Each bucket goes a quarter further than the one before. */
 const SHORTEST = 0.01
 const PER_DOUBLING = 3
-/** The last one is for half a minute and more. */
+/** The last bucket is for half a minute and more. */
 const BUCKETS = 66
 /** Milliseconds. A get that takes longer is one that people notice. */
 const SLOW_GET = 1_000
 const FIRST_SLOW = 1 + Math.ceil(PER_DOUBLING * Math.log2(SLOW_GET / SHORTEST))
-/** Milliseconds after which it is decided anew how many gets are timed, and how many of them may be in that time. */
+/** Every WINDOW milliseconds the sampling rate is set anew, so that about TIMED gets are timed per window. */
 const WINDOW = 100
 const TIMED = 100
 
@@ -144,10 +144,10 @@ export class Waits {
   #begun = 0
   #windowEnd = 0
 
-  /** Told of each that is timed, and of how many it stands for. */
+  /** Called for each timed wait, with the number of waits that it stands for. */
   onWait: ((ms: number, times: number) => void) | undefined
 
-  /** A caller begins to wait. @returns whether it is to be timed */
+  /** Counts a wait that begins. @returns whether to time it */
   countAndSample (now: number): boolean {
     this.#begun++
     if (now >= this.#windowEnd) {
@@ -166,7 +166,7 @@ export class Waits {
     this.onWait?.(ms, this.#step)
   }
 
-  /** Callers who waited for longer than {@link SLOW_GET}. */
+  /** How many callers waited for longer than {@link SLOW_GET}. */
   get slow (): number {
     let slow = 0
     for (let bucket = FIRST_SLOW; bucket < BUCKETS; bucket++) slow += this.#counts[bucket] as number
@@ -180,7 +180,7 @@ export class Waits {
     return counts
   }
 
-  /** Milliseconds up to which a bucket goes. */
+  /** The upper bound of a bucket, in milliseconds. */
   static timeOf (bucket: number): number {
     return SHORTEST * 2 ** (bucket / PER_DOUBLING)
   }
@@ -198,11 +198,11 @@ export interface SlowLoad { readonly key: string, readonly ms: number }
 export class LoadTimes {
   readonly outage: Outage
   readonly dropped = new DroppedValues()
-  /** Milliseconds that all of them took together that have ended, and how many these are. */
+  /** The total milliseconds of all loads that have ended, and their number. */
   total = 0
   ended = 0
   #failure: { readonly reason: string, readonly at: number } | undefined
-  /** The slowest first. */
+  /** The slowest loads, the slowest first. */
   #slow: Array<SlowLoad & { readonly at: number }> = []
 
   /** @param gets - how often this member was asked for values */
@@ -238,12 +238,12 @@ export class LoadTimes {
     return this.#slow.filter(({ at }) => now - at < REMEMBERED_FOR)
   }
 
-  /** Why the last load failed that did. */
+  /** The reason of the latest failed load; '' if no load failed lately. */
   lastFailure (now: number): string {
     return this.#failure === undefined || now - this.#failure.at >= REMEMBERED_FOR ? '' : this.#failure.reason
   }
 
-  /** Milliseconds since then, at least 1; 0 = there was none. */
+  /** Milliseconds since the latest failed load, at least 1; 0 = no load failed lately. */
   failedAgo (now: number): number {
     return this.lastFailure(now) === '' ? 0 : Math.max(1, now - (this.#failure?.at ?? now))
   }
