@@ -1,4 +1,4 @@
-// What is to be seen of a member: its cluster, its counts, its hottest keys, and how they were a moment ago. For the status, the page and the command line.
+// Collects what one member shows on its status, its page and the command line: its cluster, its counts, its hottest keys, and its recent rates.
 
 import { performance } from 'node:perf_hooks'
 import { insiderOf, Refusal } from './context.js'
@@ -17,13 +17,13 @@ export interface MemberView {
   weight: number
   incarnation: number
   multiaddrs: string[]
-  /** Part of the keys that it owns, from 0 to 1, by a sample of 4,096 keys. */
+  /** The member's share of the keys, from 0 to 1, estimated from a sample of 4,096 keys. */
   share: number
   /** Milliseconds since this side door first saw the member, or since the member went. */
   since: number
 }
 
-/** What happened in a second, of this member's groups together. */
+/** The counts of one second, summed over this member's groups. */
 export interface MemberRates {
   gets: number
   hits: number
@@ -36,7 +36,7 @@ export interface MemberRates {
 export interface ClusterEvent {
   kind: 'join' | 'leave' | 'fail'
   name: string
-  /** Milliseconds since. */
+  /** Milliseconds since the event. */
   ago: number
 }
 
@@ -46,7 +46,7 @@ export interface Status {
   cluster: string
   name: string
   peerId: string
-  /** Milliseconds that the side door is open. */
+  /** Milliseconds since the side door opened. */
   uptime: number
   members: number
   connections: number
@@ -75,14 +75,14 @@ const HALF_LIFE = 10
 const NO_RATES: MemberRates = { gets: 0, hits: 0, peerGets: 0, serverGets: 0, loads: 0, errors: 0 }
 
 export class Board {
-  /** Oldest first, one a second. */
+  /** One sample a second, the oldest first. */
   readonly history: MemberRates[] = []
   /** Counts the keys that clients ask for. */
   readonly sampler = new HotKeys()
   readonly #door: Pick<Door, 'settings' | 'groups'>
   readonly #openedAt = performance.now()
   readonly #firstSeen = new Map<string, number>()
-  /** By peer id, in the order in which they went. */
+  /** The members that have gone, by peer id, in the order in which they went. */
   readonly #gone = new Map<string, { member: Member, at: number }>()
   readonly #events: Array<{ kind: ClusterEvent['kind'], name: string, at: number }> = []
   readonly #listeners = new Set<() => void>()
@@ -102,14 +102,14 @@ export class Board {
     this.#timer = setInterval(() => { this.#tick() }, SECOND).unref()
   }
 
-  /** `history` once, then `snapshot` for ever. */
+  /** Sends `history` once, then a `snapshot` each second and at each change of members. */
   readonly tell: Begin = send => {
     send('history', this.history)
     send('snapshot', this.snapshot())
     return this.watch(() => { send('snapshot', this.snapshot()) })
   }
 
-  /** Calls `listener` each second, and whenever a member comes or goes. @returns what ends that */
+  /** Calls `listener` each second, and whenever a member comes or goes. @returns a function that unsubscribes */
   watch (listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => { this.#listeners.delete(listener) }
@@ -134,7 +134,7 @@ export class Board {
     }
   }
 
-  /** By name; those among them that have gone in the last `goneFor` milliseconds. */
+  /** Returns the members sorted by name, including those that went in the last `goneFor` milliseconds. */
   members (goneFor = GONE_SHOWN): MemberView[] {
     const now = performance.now()
     const shares = this.#shares ??= this.#share()
@@ -165,13 +165,13 @@ export class Board {
     this.#listeners.clear()
   }
 
-  /** The last known figures where the system refuses to tell: it needs a file descriptor for that. */
+  /** Returns the process's memory use, or the last known figures if the call fails: it needs a free file descriptor. */
   #processMemory (): Omit<Status['memory'], 'cached'> {
     try {
       const { rss, heapUsed } = process.memoryUsage()
       this.#memory = { rss, heapUsed }
     } catch {
-      // an event stream asks in a timer, where an error ends the process
+      // event streams call this from a timer, where an uncaught error would end the process
     }
     return this.#memory
   }
@@ -252,7 +252,7 @@ const MAX_STREAMS = 64
 const MAX_WAITING = 16
 const HEADERS = { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }
 
-/** Begins to tell of something, by its name. @returns what ends that */
+/** Starts sending named events through `send`. @returns a function that stops the sending */
 type Begin = (send: (event: string, data: unknown) => void) => () => void
 
 /** Server-sent events. */
@@ -280,7 +280,7 @@ export class EventStreams {
           if ((controller.desiredSize ?? 0) <= 0) end()
           else controller.enqueue(Buffer.from(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`))
         })
-        // it was over before there was anything to end
+        // the stream ended during `begin`, before `endTelling` was set
         if (isOver) endTelling()
       },
       cancel: () => {

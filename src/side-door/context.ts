@@ -30,10 +30,10 @@ export interface Door {
   }
 }
 
-/** What today's member has beside its public face. */
+/** The methods that GroupcacheService has beyond its public interface. */
 type Insider = Pick<GroupcacheService, 'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning'>
 
-/** A cache that an application made up itself has none of it. */
+/** Stands in for those methods if an application passes its own implementation of the cache. */
 const OUTSIDER: Readonly<Insider> = {
   figuresOf: () => Promise.reject(new UnsupportedProtocolError('the cache tells no figures')),
   wideRemovals: () => [],
@@ -47,12 +47,12 @@ export function insiderOf ({ settings: { cache } }: Pick<Door, 'settings'>): Ins
   return 'figuresOf' in cache ? cache as unknown as Insider : OUTSIDER
 }
 
-/** Whether the member is started, and does not stop. */
+/** Whether the member has started, and is not stopping. */
 export function isReady (door: Pick<Door, 'settings'>): boolean {
   return door.settings.cache.multiaddrs.length > 0 || insiderOf(door).isRunning
 }
 
-/** A request that is not granted, with what the client is told. */
+/** Thrown to refuse a request. Carries the status, the code and the message for the client. */
 export class Refusal extends Error {
   override name = 'Refusal'
   readonly status: ContentfulStatusCode
@@ -65,7 +65,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Which status tells a client of an error of the cache. */
+/** The HTTP status for each error of the cache. */
 const STATUSES: Readonly<Record<string, ContentfulStatusCode>> = {
   InvalidParametersError: 400,
   ValueTooLargeError: 413,
@@ -113,11 +113,11 @@ export async function jsonBody (c: DoorContext): Promise<Record<string, unknown>
 /** A group as the handlers see it: answers of an HTTP origin, what clients put there, or values of the service itself. */
 export interface Served {
   readonly group: Group<unknown>
-  /** The same group, where the side door created it: clients may put values there. */
+  /** The same group, set only if the side door created it: clients may put values there. */
   readonly answers?: Group<Uint8Array>
   readonly origin?: OriginGroup
   get (key: string, wanted: Wanted): Promise<ClientAnswer>
-  /** A value of the group, as the answer that a client gets. */
+  /** Turns a value of the group into the answer that a client gets. */
   answerOf (value: unknown): Envelope
 }
 
@@ -149,7 +149,7 @@ export function serve (name: string, settings: SideDoorSettings, ask: AskOrigin)
   return { group, answers: group, ...(origin === undefined ? {} : { origin }), answerOf, get: origin === undefined ? getPut(group, answerOf) : (key, wanted) => origin.get(key, wanted) }
 }
 
-/** A group of the service itself: values as JSON, bytes as they are. */
+/** Serves a group that the application created: bytes as they are, other values as JSON. */
 function ofService (group: Group<unknown>): Served {
   const answerOf = (value: unknown): Envelope => {
     if (value === undefined) return NOTHING
@@ -159,7 +159,7 @@ function ofService (group: Group<unknown>): Served {
   return { group, answerOf, get: getFrom(group, answerOf) }
 }
 
-/** What was put is in the cache, at whichever member. */
+/** Gets from a group without an origin. A value that was put counts as a hit, whichever member has it. */
 function getPut (group: Group<unknown>, answerOf: Served['answerOf']): Served['get'] {
   const get = getFrom(group, answerOf)
   return async (key, wanted) => {
@@ -183,7 +183,7 @@ function nothing (_key: string, context: LoadContext): Uint8Array {
   return encodeEnvelope({ ...NOTHING, storedAt: Date.now() })
 }
 
-/** Writes what JSON has no form for. */
+/** A JSON replacer for bigints, Maps and Sets. */
 function plain (_name: string, value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString()
   if (value instanceof Map) return Object.fromEntries(value)

@@ -1,4 +1,4 @@
-// What the side door keeps for a key: an HTTP answer with its times, as bytes. The times lie at fixed places, so that they are
+// The side door keeps an envelope for each key: an HTTP answer with its times, as bytes. The times lie at fixed offsets, so that they can be
 // read without taking the rest apart.
 //
 //   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError · u32 length · JSON · body
@@ -12,35 +12,35 @@ import type { Fields } from './headers.js'
 export interface Times {
   /** Milliseconds for which the answer is fresh; Infinity = until it is removed. In an envelope they count from `storedAt`, and include the time in other caches. */
   fresh: number
-  /** Milliseconds after that in which it may be handed out while it is fetched anew. */
+  /** Milliseconds after `fresh` in which the stale answer may be served while it is fetched anew. */
   staleWhileRevalidate: number
-  /** Milliseconds after that in which it may be handed out when the origin fails. */
+  /** Milliseconds after `fresh` in which the stale answer may be served if the origin fails. */
   staleIfError: number
 }
 
-/** What a value says beyond the answer of the origin. */
+/** The side door's own notes on a value, kept beside the origin's answer. */
 export interface Notes {
-  /** Of an answer with `Vary`: what the request said in the headers that it names. */
+  /** If the answer has `Vary`: the request's values of the headers that `Vary` names. */
   selection?: Record<string, string>
-  /** Of an answer with `Vary`: other answers for the same key are kept under keys that have it in them, and are gone when this value is. */
+  /** If the answer has `Vary`: a random id. The keys of the other variants contain it, so nobody finds them once this value is gone. */
   id?: string
   /** Only a default says that the answer may be kept. */
   isGuess?: boolean
-  /** When the origin answered, by the wall clock of the member that asked it. Who asked later was answered from the cache. */
+  /** When the origin answered, by the wall clock of the member that asked it. For a client that asked later, the answer is a cache hit. */
   receivedAt?: number
-  /** The origin had the answer from an earlier request, its own or that of a cache. */
+  /** The answer was made for an earlier request: the origin, or a cache on the way, had stored it. */
   isAged?: boolean
   /** The answer may not be kept. The origin was asked without a client's headers, so a client's own request may have another answer. */
   isPassing?: boolean
-  /** The value has no answer in it: the group has the answer. */
+  /** The value carries no answer: the asking member should get the answer from the group. */
   isKept?: boolean
-  /** The value has no answer in it: the origin failed, for this reason. */
+  /** The value carries no answer: the origin failed, for this reason. */
   failure?: string
 }
 
 export interface Envelope extends Times {
   status: number
-  /** When the answer left the origin, by the wall clock of the member that fetched it. For `Age` alone. */
+  /** When the answer left the origin, by the wall clock of the member that fetched it. The answer's age counts from here. */
   storedAt: number
   headers: Fields
   notes?: Notes
@@ -58,7 +58,7 @@ const LENGTH = 35
 const HEAD = 39
 /** Statuses whose answers have no body. */
 export const BODILESS: readonly number[] = [204, 205, 304]
-/** RFC 9110 §15: larger ones are no statuses of HTTP. */
+/** RFC 9110 §15: HTTP has no larger status. */
 export const MAX_STATUS = 599
 
 export function encodeEnvelope (envelope: Envelope): Uint8Array {
@@ -77,7 +77,7 @@ export function encodeEnvelope (envelope: Envelope): Uint8Array {
   return bytes
 }
 
-/** Whether members of protocol 1.0 answer rightly with it: they ask all origins with the same headers, which select nothing. */
+/** Whether members of protocol 1.0 can serve this answer correctly. They send every origin the same headers, which select no variant. */
 export function isPlain ({ headers, notes }: Pick<Envelope, 'headers' | 'notes'>): boolean {
   const selection = Object.values(notes?.selection ?? {})
   return headers['content-encoding'] === undefined && selection.every(value => value === '') && notes?.failure === undefined
@@ -101,7 +101,7 @@ export function decodeEnvelope (bytes: Uint8Array): Envelope {
   return { status, storedAt: storedAtIn(view), ...timesIn(view), ...headIn(view.toString('utf8', HEAD, bodyAt)), body }
 }
 
-/** The times alone. @throws EnvelopeError as {@link decodeEnvelope} */
+/** Reads only the times. @throws EnvelopeError as {@link decodeEnvelope} */
 export function envelopeTimes (bytes: Uint8Array): Times {
   return timesIn(viewOf(bytes))
 }

@@ -1,5 +1,5 @@
-// Whether a cluster is well, which of its members and groups stand out, and what to do about it, in words. Pure rules: the page and the command line show what
-// these say.
+// Puts into words whether a cluster is well, which members and groups stand out, and what to do about it. Pure rules: the page and the command line
+// show their results.
 
 import { isTooSmall, loaderTrouble } from '../metrics/troubles.js'
 import type { Member } from '../interface/group.js'
@@ -8,38 +8,38 @@ import type { GroupFacts } from '../metrics/troubles.js'
 /** 'bad': callers get errors. 'warn': it is worth a look. 'note': good to know. */
 export type Level = 'bad' | 'warn' | 'note'
 
-/** What to do about something: in a sentence, and at greater length under a heading of docs/troubleshooting.md. */
+/** Advice on a finding: one sentence, and the anchor of a longer section in docs/troubleshooting.md. */
 interface Help { readonly advice: string, readonly manual: string }
 
 export interface Finding extends Partial<Help> { readonly level: Level, readonly text: string }
 
-/** What is known of a member. Counts are of the last half minute; times are milliseconds. */
+/** The facts about one member. Counts cover the last half minute; times are milliseconds. */
 export interface MemberFacts {
   readonly name: string
   readonly state: Member['state']
-  /** It died, and is expected back. */
+  /** The member died, and is expected back. */
   readonly isMissing: boolean
   readonly weight: number
-  /** Of the keys, from 0 to 1. */
+  /** The member's share of the keys, from 0 to 1. */
   readonly share: number
-  /** Since it was seen first, or since it went. */
+  /** The time since the member was first seen, or since it went. */
   readonly since: number
-  /** It speaks protocol 1.0, and tells no figures. */
+  /** The member speaks protocol 1.0, and reports no figures. */
   readonly isOld: boolean
-  /** Since it told its figures last. */
+  /** The time since the member last reported its figures. */
   readonly silentFor: number
-  /** Undefined until it has told some. */
+  /** The member's figures; undefined until it has reported some. */
   readonly told?: {
     readonly version: string
     readonly uptime: number
-    /** How long the question for its figures takes; undefined for the member that asks. */
+    /** The round trip of a request for its figures; undefined for the member that asks. */
     readonly took: number | undefined
-    /** The longest delay of its event loop, and the seconds in which there was a long one. */
+    /** The longest delay of its event loop, and the number of seconds with a delay over LATE. */
     readonly delay: number
     readonly lateSeconds: number
-    /** In most of them it computed; else its machine had no time for it, or it waited for a file. */
+    /** The member was computing in most of the late seconds. Otherwise its machine had no time for it, or it waited for a file. */
     readonly computes: boolean
-    /** Members that it sees, or saw a moment ago. */
+    /** How many members it sees, or saw a moment ago. */
     readonly sees: number
     readonly gets: number
     readonly errors: number
@@ -53,12 +53,12 @@ const SETTLED_AFTER = 10_000
 /** A process that has just started compiles, connects and fills its memory: nobody compares it with the others yet. */
 export const NEW_FOR = 60_000
 const SLOW = { times: 10, ms: 100, always: 1_000 }
-/** Of the event loop. Once is a large value, or the garbage collector. */
+/** Milliseconds of delay from which an event loop counts as late. A single delay may just be a large value, or the garbage collector. */
 export const LATE = 400
 const LATE_SECONDS = 5
 const FAILING = { times: 3, part: 0.05, least: 10 }
 const BUSY = { times: 3, gets: 3_000 }
-/** A second: less counts as none. */
+/** A rate per second below this counts as zero. */
 const NOTHING = 0.05
 
 const HELP = {
@@ -77,7 +77,7 @@ const HELP = {
   gets: { advice: 'Their loads take long: look at the slowest loads below, or have old values served meanwhile.', manual: 'slow-gets' }
 } as const satisfies Record<string, Help>
 
-/** What is to be said of each member, the worst first. */
+/** Returns the findings of each member, the worst first. */
 export function findingsOf (members: readonly MemberFacts[]): Finding[][] {
   const present = members.filter(isPresent)
   const told = present.flatMap(({ told }) => told ?? [])
@@ -92,7 +92,7 @@ export function findingsOf (members: readonly MemberFacts[]): Finding[][] {
 
 function * ofPresence ({ state, weight, share, since, isOld, silentFor, told }: MemberFacts, present: readonly MemberFacts[]): Generator<Finding> {
   if (!isOld && silentFor > SILENT_AFTER) yield { level: 'warn', text: `has not answered for ${time(silentFor)}`, ...HELP.silent }
-  // one lost probe is none: it is heard
+  // only a note: the member still answers here, and one lost probe is no trouble
   else if (state === 'suspect') yield { level: 'note', text: 'did not answer another member in time' }
   if (isOld) yield { level: 'note', text: 'speaks protocol 1.0 only, and tells no figures' }
   if (since < SETTLED_AFTER) return
@@ -112,24 +112,24 @@ function * ofFigures ({ told, silentFor }: MemberFacts, typical: { took: number,
   if (gets > BUSY.gets && gets > BUSY.times * typical.gets && typical.gets > 0) yield { level: 'note', text: `is asked ${Math.round(gets / typical.gets)} times as much as the others` }
 }
 
-/** A group at all members together. */
+/** A group's figures, summed over all members. */
 export interface GroupTotal extends GroupFacts {
   readonly name: string
   /** Why loads fail. */
   readonly failure: string
-  /** Values that were dropped for room, and the milliseconds in which these and `recentAgain` were counted. */
+  /** How many values were evicted, and over how many milliseconds these and `recentAgain` were counted. */
   readonly recentEvictions: number
   readonly recentMs: number
 }
 
-/** What is to be said of a group, the worst first. @param was - what was said of it a moment ago: it has to be clearly over to be said no more */
+/** Returns the findings of a group, the worst first. @param was - its previous findings: they stay until the trouble is clearly over */
 export function findingsOfGroup (group: GroupTotal, was: readonly Finding[] = []): Finding[] {
   const { name, failure, recentFailed, recentGets, recentAgain, recentMs, unanswered } = group
   const said = (help: Help): boolean => was.some(({ manual }) => manual === help.manual)
   const findings: Finding[] = []
   const reason = failure === '' ? '' : `: ${failure}`
   const trouble = loaderTrouble(group, said(HELP.outage))
-  // until it is over it is as bad as it was
+  // a 'bad' finding stays 'bad' until the trouble is over
   const wasBad = was.some(({ level }) => level === 'bad')
   if (trouble === 'outage') findings.push({ level: 'bad', text: `no value of ${name} can be loaded${reason}`, ...HELP.outage })
   if (trouble === 'hanging') findings.push({ level: 'bad', text: `no load of ${name} has come to an end for ${time(unanswered)}`, ...HELP.hanging })
@@ -140,38 +140,38 @@ export function findingsOfGroup (group: GroupTotal, was: readonly Finding[] = []
   return findings
 }
 
-/** Of the gets. */
+/** If this share of the gets fails, the finding is 'bad'. */
 const MANY_FAIL = 0.1
 
 export interface ClusterFacts {
-  /** The member that looks is stopped: its gets fail, and it knows of no others. */
+  /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
   readonly isStopped?: boolean
   readonly members: ReadonlyArray<{ readonly name: string, readonly state: Member['state'], readonly findings: readonly Finding[] }>
   readonly groups: ReadonlyArray<{ readonly findings: readonly Finding[] }>
   /** Members that died and are expected back. */
   readonly missing: readonly string[]
-  /** In the last half minute, of members that have not just started. */
+  /** The gets of the last half minute, at members that have not just started. */
   readonly gets: number
-  /** Those that took longer than a second. */
+  /** How many of those gets took longer than a second. */
   readonly slow: number
-  /** A second. */
+  /** Rates per second. */
   readonly rates: { readonly gets: number, readonly loads: number }
 }
 
 export interface Verdict {
   readonly level: 'well' | 'warn' | 'bad'
   readonly title: string
-  /** What is to be seen to, the worst first. */
+  /** The troubles that need attention, the worst first. */
   readonly reasons: string[]
-  /** What to do about each of them, where that is known. */
+  /** The advice for each reason; null = there is none. */
   readonly help: Array<Help | null>
   /** What the cache does, in a sentence or two. */
   readonly story: string
 }
 
-/** More of them are left to the list of members. */
+/** The verdict names at most this many reasons. The list of members shows the rest. */
 const MAX_REASONS = 3
-/** Part of the gets that take longer than a second, and how many have to. */
+/** Gets that take over a second are a finding from this share of all gets, and from this count. */
 const SLOW_GETS = { part: 0.01, least: 10 }
 
 /** @param wasSlow - slow gets were a reason a moment ago */
@@ -209,10 +209,10 @@ export function verdictOf ({ isStopped = false, members, groups, missing, gets, 
 const TITLES = { well: 'The cache is well', warn: 'The cache works, but something is off', bad: 'The cache needs attention' }
 const RANKS = { well: 0, warn: 1, bad: 2 }
 
-/** Milliseconds for which something has to be better before the verdict is. */
+/** Milliseconds that an improvement has to last before the verdict improves. */
 const OVER_AFTER = 10_000
 
-/** Keeps a verdict from changing to and fro: what is bad is said at once, and that it is over when it has been so for a while. */
+/** Keeps the verdict from flapping: it gets worse at once, but better only after OVER_AFTER. */
 export class SteadyVerdict {
   #shown: Verdict['level'] = 'well'
   #betterSince: number | undefined
@@ -269,7 +269,7 @@ function mostFrequent (texts: readonly string[]): string | undefined {
   return [...counts].sort((a, b) => b[1] - a[1])[0]?.[0]
 }
 
-/** `m1, m2 and m3`, and of more the first ones. */
+/** Joins names as `m1, m2 and m3`. With more than four, gives the first three and counts the others. */
 function listed (names: readonly string[]): string {
   const shown = names.length > 4 ? [...names.slice(0, 3), `${names.length - 3} others`] : names
   return shown.length === 1 ? shown[0] as string : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`

@@ -1,4 +1,4 @@
-// What an answer of an origin is to the cache: whether it is kept, for how long it may be used, and for which requests. RFC 9111 for a shared cache,
+// Decides whether the cache keeps an origin's answer, for how long, and for which requests. RFC 9111 for a shared cache,
 // RFC 5861 for old answers, RFC 9213 for CDN-Cache-Control.
 
 import { STATUS_CODES } from 'node:http'
@@ -16,7 +16,7 @@ export type Directives = ReadonlyMap<string, string | true>
 export interface Lifetimes extends Omit<Times, 'fresh'> {
   /** 'heuristic': a tenth of the time since `Last-Modified` (RFC 9111 §4.2.2); {@link UNKNOWN} without one. */
   ttl: number | 'heuristic'
-  /** Of 404 and 410. */
+  /** As `ttl`, for answers with status 404 or 410. */
   negativeTtl: number | 'heuristic'
 }
 
@@ -29,33 +29,33 @@ export interface Exchange {
   /** Wall clock, when the origin was asked, and when its headers came. */
   askedAt: number
   receivedAt: number
-  /** The request told who asks: a Cookie or an Authorization. */
+  /** The request identified its client: it had a Cookie or an Authorization. */
   isPersonal: boolean
   isAuthorized: boolean
 }
 
 export interface Freshness extends Times {
-  /** Milliseconds since it left the origin. */
+  /** Milliseconds since the answer left the origin. */
   age: number
-  /** Only a default says how long it is fresh. Whoever shows a cookie may get another answer. */
+  /** The lifetime comes from a default, not from the answer. A client that sends a cookie may get another answer. */
   isGuess: boolean
 }
 
-/** Milliseconds that an answer lives which gives no hint at all: long enough that many who want it at once do not all reach the origin. */
+/** The lifetime of an answer that gives no hint at all, in milliseconds: long enough that a burst of clients does not all reach the origin. */
 const UNKNOWN = 2_000
 /** RFC 9111 §1.2.2: larger numbers count as this one. */
 export const MAX_SECONDS = 2 ** 31
 const DAY = 24 * 60 * 60 * 1_000
 /** name, name=token or name="text"; commas inside the quotes do not divide. */
 const DIRECTIVE = /([!#$%&'*+.^_`|~\w-]+)(?:=(?:"((?:[^"\\]|\\.)*)"|([^\s,;"]*)))?/g
-/** RFC 9110 §15.1: cacheable without a word about it. */
+/** RFC 9110 §15.1: statuses that are cacheable by default. */
 const CACHEABLE = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501]
 const ABSENT = [404, 410]
 /** Milliseconds that an origin's `Date` may lie before the request that it answers. */
 const CLOCKS_DIFFER = 10_000
 /** Answers to requests that this cache does not make for itself: a part of a body, or that nothing has changed. */
 const PARTIAL = [206, 304]
-/** With one of these an origin says that others may have an answer, and the cookie that is in it. */
+/** These directives let other clients have an answer, including a cookie that it sets. */
 const SHARED = ['public', 's-maxage', 'max-age']
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
 /** RFC 9110 §5.6.7: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. Case does not count (RFC 9111 §4.2). */
@@ -65,7 +65,7 @@ const DATES = [
   /^(?:mon|tue|wed|thu|fri|sat|sun) (?<month>[a-z]{3}) (?<day>[ \d]\d) (?<time>\d\d:\d\d:\d\d) (?<year>\d{4})$/i
 ]
 
-/** Names are folded to lower case; of several with one name the first counts, except that of ages it is the least. */
+/** Folds names to lower case. If a name is repeated, the first value counts, except that a smaller age wins. */
 export function parseCacheControl (header: string | null | undefined): Directives {
   const directives = new Map<string, string | true>()
   for (const [, name = '', quoted, token] of (header ?? '').matchAll(DIRECTIVE)) {
@@ -77,7 +77,7 @@ export function parseCacheControl (header: string | null | undefined): Directive
   return directives
 }
 
-/** What the answer says to this cache: `CDN-Cache-Control` in place of `Cache-Control` and `Expires`, where it is one that can be read. */
+/** Returns the directives for this cache. A readable `CDN-Cache-Control` replaces `Cache-Control` and `Expires`. */
 export function directivesOf (headers: ResponseHead['headers']): { directives: Directives, expires: string | null } {
   const directives = targeted(headers.get('cdn-cache-control'))
   return directives.size > 0 ? { directives, expires: null } : { directives: parseCacheControl(headers.get('cache-control')), expires: headers.get('expires') }
@@ -98,7 +98,7 @@ export function judge (response: ResponseHead, defaults: Lifetimes, exchange: Ex
   const lifetime = isExplicit ? explicitLifetime(directives, expires, headers, exchange.receivedAt) : heuristic ?? (fallback === 'heuristic' ? UNKNOWN : fallback)
   if (isForOneClient(headers) || (headers.has('set-cookie') && lifetime === 0)) return undefined
   const age = ageOf(headers, exchange)
-  // §4.2.4: these forbid what is stale, whatever else is said; s-maxage forbids it unless it is allowed in so many words
+  // §4.2.4: these forbid stale answers, whatever else is said; s-maxage forbids them unless a directive allows them explicitly
   const isStrict = ['no-cache', 'must-revalidate', 'proxy-revalidate'].some(name => directives.has(name))
   const isSilent = isStrict || directives.has('s-maxage') || status >= 400
   return {
@@ -127,19 +127,19 @@ function ageOf (headers: ResponseHead['headers'], { askedAt, receivedAt }: Excha
   return Math.min(Math.max(0, apparent, seconds(first) * 1_000 + Math.max(0, receivedAt - askedAt)), MAX_SECONDS * 1_000)
 }
 
-/** Milliseconds of a directive such as max-age; what is no number is 0 (§4.2.1: take it as stale). */
+/** Milliseconds of a directive such as max-age; a value that is not a number gives 0 (§4.2.1: take it as stale). */
 export function duration (value: string | true | undefined): number | undefined {
   return value === undefined ? undefined : seconds(value) * 1_000
 }
 
-/** Milliseconds since 1970; undefined for what is no HTTP date, another time zone than GMT included. */
+/** Milliseconds since 1970; undefined if the text is not an HTTP date, or its time zone is not GMT. */
 export function parseDate (text: string | null | undefined): number | undefined {
   const { day = '', month = '', year = '', time = '' } = DATES.map(form => form.exec(text?.trim() ?? '')).find(match => match !== null)?.groups ?? {}
   const at = MONTHS.indexOf(month.toLowerCase())
   if (at === -1) return undefined
   const two = (part: number): string => String(part).padStart(2, '0')
   const within = (century: number): number => Date.parse(`${century + Number(year)}-${two(at + 1)}-${two(Number(day))}T${time}Z`)
-  // of two digits: no year that is more than fifty years ahead
+  // a two-digit year is never taken to be more than fifty years ahead
   const ms = year.length === 4 ? within(0) : within(2000) > Date.now() + 50 * 365.25 * DAY ? within(1900) : within(2000)
   return Number.isNaN(ms) ? undefined : ms
 }
@@ -147,7 +147,7 @@ export function parseDate (text: string | null | undefined): number | undefined 
 /** §3, and §3.5 for requests with `Authorization`. */
 function mayStore ({ status, headers }: ResponseHead, directives: Directives, { isAuthorized }: Exchange): boolean {
   if (PARTIAL.includes(status) || status > MAX_STATUS || headers.get('vary')?.includes('*') === true) return false
-  // §5.2.2.3: it forbids to store only what the cache does not understand
+  // §5.2.2.3: must-understand overrides no-store, and forbids only statuses that the cache does not know
   const isUnderstood = STATUS_CODES[status] !== undefined
   if (directives.has('must-understand') ? !isUnderstood : directives.has('no-store')) return false
   if (directives.has('private')) return false
@@ -157,7 +157,7 @@ function mayStore ({ status, headers }: ResponseHead, directives: Directives, { 
 function explicitLifetime (directives: Directives, expires: string | null, headers: ResponseHead['headers'], now: number): number {
   const said = duration(directives.get('s-maxage')) ?? duration(directives.get('max-age'))
   if (said !== undefined) return said
-  // §5.3: what is no date, such as 0, has expired
+  // §5.3: an Expires that is not a date, such as 0, has expired
   const end = parseDate(expires)
   return end === undefined ? 0 : Math.min(Math.max(0, end - (parseDate(headers.get('date')) ?? now)), MAX_SECONDS * 1_000)
 }
@@ -167,7 +167,7 @@ function heuristicLifetime (headers: ResponseHead['headers'], now: number): numb
   return modified === undefined ? undefined : Math.min(Math.max(0, ((parseDate(headers.get('date')) ?? now) - modified) / 10), DAY)
 }
 
-/** RFC 9213: a structured field. What is none, or a directive whose value is of another type, counts as not there. */
+/** Parses `CDN-Cache-Control`, a structured field (RFC 9213). Ignores a malformed header, and directives whose value is neither true nor an integer. */
 function targeted (header: string | null): Directives {
   if (header === null) return new Map()
   try {
@@ -193,16 +193,16 @@ export interface Examined {
 /** Headers that tell one person from another. An answer that varies by them is of use to nobody else, and is not kept. */
 export const PERSONAL: readonly string[] = ['cookie', 'authorization']
 
-/** @param previous - what the origin was asked to confirm, if it was */
+/** @param previous - the stored answer that the origin was asked to confirm, if any */
 export function examine (answer: OriginAnswer, request: Fields, askedAt: number, defaults: Lifetimes, previous?: Envelope): Examined {
   const receivedAt = Date.now()
   const isConfirmed = answer.status === 304 && previous !== undefined
   const status = isConfirmed ? previous.status : answer.status
-  // RFC 9111 §3.2: whatever comes with a confirmation takes the place of what there was, but for the length of the body
+  // RFC 9111 §3.2: the headers of a 304 replace the stored ones, except Content-Length
   const sent = endToEnd(answer.headers, ['age'])
   const { 'content-length': _length, ...news } = sent
   const headers: Fields = { ...(isConfirmed ? { ...previous.headers, ...news } : sent), via: viaThis(sent, answer.httpVersion) }
-  // many an origin that compresses does not say that it would not for all clients
+  // many origins compress without sending Vary: Accept-Encoding
   if (headers['content-encoding'] !== undefined && !/accept-encoding|\*/i.test(valueOf(headers, 'vary') ?? '')) headers.vary = [valueOf(headers, 'vary') ?? [], 'Accept-Encoding'].flat().join(', ')
   const get = (name: string): string | null => (name === 'age' ? answer.headers.get(name) : valueOf(headers, name)) ?? null
   const said = { get, has: (name: string) => get(name) !== null }
@@ -211,7 +211,7 @@ export function examine (answer: OriginAnswer, request: Fields, askedAt: number,
   const vary = get('vary')
   const selection = vary === null ? undefined : selectionOf(vary, request)
   const { age, isGuess, ...times } = verdict ?? { age: 0, isGuess: false, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0 }
-  // there always: that tells the answer from those of members of protocol 1.0, which have no notes
+  // every answer gets notes: that tells it from answers that members of protocol 1.0 stored, which have none
   const notes: Notes = {
     receivedAt,
     ...(answer.headers.has('age') || (parseDate(answer.headers.get('date')) ?? Infinity) < askedAt - CLOCKS_DIFFER ? { isAged: true } : {}),
@@ -219,7 +219,7 @@ export function examine (answer: OriginAnswer, request: Fields, askedAt: number,
     ...(isGuess ? { isGuess } : {})
   }
   return {
-    // both count from when the answer left the origin, as its age does
+    // `storedAt` and `fresh` count from when the answer left the origin, as its age does
     head: { status, storedAt: receivedAt - age, ...times, fresh: times.fresh + age, headers, notes },
     tags,
     // a confirmation may bring a cookie of its own
@@ -233,25 +233,25 @@ export function isPersonal (request: Fields): boolean {
   return PERSONAL.some(name => request[name] !== undefined)
 }
 
-/** An answer that a member of protocol 1.0 fetched, without what the client sent, although the origin keeps it from being shared. */
+/** Whether a member of protocol 1.0 fetched this answer, without the client's headers, although the origin forbids sharing it. */
 export function isMistaken ({ notes, headers }: Head): boolean {
   const directives = parseCacheControl(valueOf(headers, 'cache-control'))
   return notes === undefined && ['no-store', 'private'].some(name => directives.has(name))
 }
 
-/** Whether an answer was made for what a request says. */
+/** Whether an answer suits a request, going by the headers that its `Vary` names. */
 export function fits ({ notes, headers }: Pick<Envelope, 'notes' | 'headers'>, request: Fields): boolean {
   return notes?.selection === undefined || matches(notes.selection, headers, request)
 }
 
-/** With these the origin says whether an answer that it gave before is still right. */
+/** Returns the conditional headers that ask the origin whether its previous answer is still valid. */
 export function validators (previous: Envelope | undefined, request: Fields): Fields {
   if (previous === undefined || !fits(previous, request)) return {}
   const { etag, 'last-modified': modified } = previous.headers
   return { ...(etag === undefined ? {} : { 'if-none-match': etag }), ...(modified === undefined ? {} : { 'if-modified-since': modified }) }
 }
 
-/** RFC 5861 §4. */
+/** Whether a stale answer may be served in place of an error (RFC 5861 §4). */
 export function mayStandIn ({ storedAt, fresh, staleIfError }: Envelope): boolean {
   return staleIfError > 0 && Date.now() - storedAt < fresh + staleIfError
 }

@@ -1,10 +1,10 @@
-// The groups of a cluster, each at all members together.
+// Sums up the figures of each group over all members.
 
 import { findingsOfGroup } from './findings.js'
 import type { Finding, GroupTotal } from './findings.js'
 import type { Figures, GroupFigures } from '../wire/figures.js'
 
-/** A group at all members together. Rates are a second. */
+/** A group's figures, summed over all members. Rates are per second. */
 export interface GroupLook extends GroupTotal {
   findings: Finding[]
   gets: number
@@ -13,27 +13,27 @@ export interface GroupLook extends GroupTotal {
   loadErrors: number
   evictions: number
   items: number
-  /** Of what other members own: those that were asked for, and second copies in case the owner dies. */
+  /** Values that other members own: `copies` were asked for, `seconds` are second copies in case the owner dies. */
   copies: number
   seconds: number
   bytes: number
-  /** What it may take; 0 = not known. */
+  /** The group's memory limit; 0 = not known. */
   maxBytes: number
-  /** Milliseconds that a load took, of those that ended in the last second; null = none did. */
+  /** The mean milliseconds of the loads that ended in the last second; null = none ended. */
   loadTime: number | null
   slowest: Array<{ key: string, ms: number }>
   /** Why a load failed last, in the last ten minutes; '' = none did. */
   failure: string
-  /** Milliseconds since then; 0 = it is not known. */
+  /** Milliseconds since that failure; 0 = not known. */
   failedAgo: number
 }
 
 const SECOND = 1_000
 const MAX_SLOW = 3
-/** Figures of which there is the sum of all members. */
+/** The figures that are summed over all members. */
 const SUMS = ['items', 'bytes', 'maxBytes', 'recentGets', 'recentFailed', 'recentEvictions', 'recentAgain', 'failedKeys', 'running', 'missed'] as const
 
-/** @param before - as they were a moment ago @returns those in trouble first, then the busiest */
+/** @param before - the previous result @returns the groups in trouble first, then the busiest */
 export function groupsOf (told: ReadonlyArray<{ before?: Figures, figures: Figures }>, before: readonly GroupLook[] = []): GroupLook[] {
   const parts = new Map<string, GroupAtMember[]>()
   for (const { before, figures } of told) {
@@ -49,7 +49,7 @@ export function groupsOf (told: ReadonlyArray<{ before?: Figures, figures: Figur
   }).sort((a, b) => b.findings.length - a.findings.length || busyness(b) - busyness(a) || (a.name < b.name ? -1 : 1))
 }
 
-/** Rough, so that groups that are about as busy do not change places all the time. */
+/** Rounds coarsely, so that groups that are about equally busy do not change places all the time. */
 function busyness ({ recentGets }: Pick<GroupLook, 'recentGets'>): number {
   return Math.round(Math.log2(1 + recentGets))
 }
@@ -84,7 +84,7 @@ function lookOf (name: string, parts: readonly GroupAtMember[]): Omit<GroupLook,
   }
 }
 
-/** Each key once, although several members may have loaded it. */
+/** Returns the slowest loads. Lists each key once, although several members may have loaded it. */
 function slowestOf (parts: readonly GroupAtMember[]): GroupLook['slowest'] {
   const times = new Map<string, number>()
   for (const { group } of parts) for (const { key, ms } of group.slowest) times.set(key, Math.max(ms, times.get(key) ?? 0))

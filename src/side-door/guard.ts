@@ -1,4 +1,4 @@
-// Who may ask for what. Each rule is a middleware, in the order in which they are put before the handlers.
+// Decides which requests the side door accepts. Each rule is a middleware; they run before the handlers, in the order of this file.
 
 import { LRUCache } from 'lru-cache'
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -14,13 +14,13 @@ import type { SideDoorSettings } from './options.js'
 
 type Guard = MiddlewareHandler<DoorEnv>
 
-/** Wrong tokens a second from one address. */
+/** How many wrong tokens one address may send per second. */
 const WRONG_TOKENS = 10
 /** Paths that show no data: health for probes, and the page, which asks for the token itself. */
 const OPEN_PATHS = ['/healthz', '/readyz', ...PAGE_PATHS]
-/** What alerts and dashboards link to. */
+/** Paths that alerts and dashboards link to, so other sites may open them. */
 const LINKED_PATHS = ['/', '/manual']
-/** The `CDN-Loop` that members of protocol 1.0 send to their origins. Today's says which group; see {@link OriginGroup.loopIdOf}. */
+/** The `CDN-Loop` that members of protocol 1.0 send to their origins. Newer members name the group as well; see {@link OriginGroup.loopIdOf}. */
 const OLD_LOOP = /(^|[\s,])groupcache($|[\s,;])/i
 /** Requests that are POST only because of their length, and change nothing. */
 const READS = /^\/v1\/[^/]+:getMany$/
@@ -53,8 +53,8 @@ function knownHost (settings: SideDoorSettings): Guard {
 }
 
 /**
- * A browser says where a request comes from. Other sites' pages may neither change nor fetch anything but answers of an origin, which says
- * itself who may read them.
+ * Refuses requests that a browser marks as coming from another site. Such pages may change nothing, and may fetch only answers of an origin,
+ * whose own headers say who may read them.
  */
 function sameSite ({ groups }: SideDoorSettings): Guard {
   const isOfOrigin = (c: DoorContext): boolean => {
@@ -64,7 +64,7 @@ function sameSite ({ groups }: SideDoorSettings): Guard {
   return async (c, next) => {
     const origin = c.req.header('origin')
     const site = c.req.header('sec-fetch-site')
-    // a proxy in front may name another host than the page's; a browser on http does not say more than the origin
+    // prefers Sec-Fetch-Site, because a proxy in front may change Host; over plain http a browser sends only Origin
     const isForeign = site === undefined ? origin !== undefined && hostIn(origin) !== c.env.incoming.headers.host?.toLowerCase() : site !== 'same-origin' && site !== 'none'
     if (isForeign && !LINKED_PATHS.includes(c.req.path) && !isOfOrigin(c)) throw new Refusal(403, 'CrossSite', 'a page of another site asked')
     await next()
@@ -131,7 +131,7 @@ function isDecodable (path: string): boolean {
   }
 }
 
-/** Clients that are counted at a time. A client that was forgotten begins anew. */
+/** How many clients a limit tracks at a time. A client that was forgotten starts from zero. */
 const MAX_CLIENTS = 10_000
 
 class RateLimit {
@@ -156,7 +156,7 @@ class RateLimit {
   }
 }
 
-/** The client that a limit counts: an address, and of IPv6 its /64, because a client has as many addresses as it wants within that. */
+/** Returns the name under which a limit counts a client: its address, or for IPv6 its /64, because a client can use any address within that. */
 function clientOf (address: string | undefined): string {
   const plain = (address ?? '').replace(/^::ffff:(?=\d+\.)/, '')
   if (!isIPv6(plain)) return plain

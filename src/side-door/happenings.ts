@@ -1,45 +1,45 @@
-// What happened to the members of a cluster, put together from what each of them saw: so all pages say the same, also that of a member that has just started.
+// Merges the events that each member saw into one history of the cluster. So all pages say the same, even that of a member that has just started.
 
 import type { News } from '../wire/figures.js'
 
 /** Something that happened in the cluster. */
 export interface Mark {
-  /** As Date.now(), of the member that serves the page. */
+  /** A Date.now() of the member that serves the page. */
   at: number
   kind: 'join' | 'leave' | 'fail' | 'dismiss' | 'deploy' | 'tag' | 'group'
-  /** Of the member, the tag or the group. */
+  /** The name of the member, the tag or the group. */
   name: string
-  /** Of the tag. */
+  /** The tag's group. */
   group?: string
-  /** Of a deploy: when it began, and how many members were replaced. */
+  /** When a deploy began, and how many members it replaced. */
   since?: number
   count?: number
-  /** Loads that it cost. */
+  /** How many extra loads a deploy caused. */
   loads?: number
 }
 
 /** A member that died, and is expected back. */
 export interface Missing { readonly name: string, readonly id: string, readonly at: number }
 
-/** What a member told, and when, as Date.now(). */
+/** A member's news, and the Date.now() at which it arrived. */
 export interface ToldNews { readonly news: News, readonly at: number }
 
 const SECOND = 1_000
 /** Members notice the same event within this time of each other. */
 const SAME = 15 * SECOND
-/** In a deploy, from one member that goes or comes to the next one. */
+/** The longest pause between two joins or leaves of the same deploy. */
 const DEPLOY_PAUSE = 180 * SECOND
-/** Members that have to go, and to come. */
+/** At least this many members have to leave, and as many join, to count as a deploy. */
 const DEPLOY_LEAST = 2
-/** Of members that come, or go. */
+/** More joins than this, or more leaves, are merged into one mark. */
 const MOST_LINES = 3
 
 interface Event { readonly at: number, readonly kind: News['events'][number]['kind'], readonly name: string, readonly id: string }
 
-/** @param present - the ids of the members that there are @returns the latest first */
+/** @param present - the names of the present members, by id @returns the marks with the latest first */
 export function happenings (told: readonly ToldNews[], present: ReadonlyMap<string, string>): { marks: Mark[], missing: Missing[], dismissed: Set<string> } {
   const events = told.flatMap(({ news, at }) => news.events.map(({ ago, ...event }): Event => ({ ...event, at: at - ago }))).sort((a, b) => a.at - b.at)
-  // who has not heard that a member left takes it for dead
+  // a member that missed another's goodbye reports it as dead
   const hasLeft = (id: string, at: number): boolean => events.findLast(event => event.id === id && event.kind !== 'fail' && event.at <= at + SAME)?.kind === 'leave'
   const latest = new Map<string, number>()
   const once = events.filter(({ kind, id, at }) => {
@@ -83,7 +83,7 @@ function withDeploys (events: readonly Event[]): Mark[] {
   return marks.sort((a, b) => a.at - b.at)
 }
 
-/** Many that only come, or only go, are one line as well. */
+/** Merges many joins, or many leaves, into one mark. */
 function together (events: readonly Event[]): Mark[] {
   const last = events.at(-1)
   return last === undefined || events.length <= MOST_LINES ? events.map(markOf) : [{ ...markOf(last), name: `${events.length} members` }]

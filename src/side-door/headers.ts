@@ -1,16 +1,16 @@
-// Which headers a proxy passes on, and what requests say in those by which answers vary.
+// Decides which headers a proxy passes on, and compares requests by the headers that `Vary` names.
 
 import { parseAccept } from 'hono/utils/accept'
 import { isUtf8 } from 'node:buffer'
 import { MAX_TAGS, MAX_TAG_BYTES } from '../constants.js'
 
-/** By name, in lower case. Only `set-cookie` has several values. */
+/** Headers by lower-case name. Only `set-cookie` has several values. */
 export type Fields = Record<string, string | string[]>
 
 /** Headers about a single connection: RFC 9110 §7.6.1, and what older programs send. */
 const HOP_BY_HOP = new Set(['connection', 'keep-alive', 'proxy-authenticate', 'proxy-authentication-info', 'proxy-authorization', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade'])
 const IS_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
-/** RFC 9110 §5.5: what may stand in a header. */
+/** RFC 9110 §5.5: the characters that a header value may have. */
 const IS_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
 /** Headers with preferences: their order does not count, nor their case. */
 const PREFERENCES = ['accept', 'accept-charset', 'accept-encoding', 'accept-language']
@@ -50,7 +50,7 @@ export function throughProxy (headers: Fields, { httpVersion, remoteAddress }: {
   }
 }
 
-/** @param httpVersion - in which this proxy was spoken to */
+/** Returns `Via` with this proxy added. @param httpVersion - the version of the message that this proxy received */
 export function viaThis (headers: Fields, httpVersion = '1.1'): string {
   return added(headers, 'via', `${httpVersion} groupcache`)
 }
@@ -59,7 +59,7 @@ function added (headers: Fields, name: string, value: string): string {
   return [valueOf(headers, name), value].filter(each => each !== undefined && each !== '').join(', ')
 }
 
-/** What a request says in the headers that a `Vary` names, in one form for all ways to say the same. */
+/** Returns a request's values of the headers that `Vary` names, normalized so that equivalent requests compare equal. */
 export function selectionOf (vary: string, request: Fields): Record<string, string> {
   const names = vary.toLowerCase().split(',').map(name => name.trim()).filter(name => name !== '')
   return Object.fromEntries([...new Set(names)].sort().map(name => [name, normalized(name, valueOf(request, name) ?? '')]))

@@ -1,33 +1,33 @@
-// Ten minutes of a cluster: since somebody looks a sample each second, and before that one for each ten seconds, of what members had noted.
+// Keeps ten minutes of a cluster's rates: one sample a second since watching began, and before that one per ten seconds, from the members' own notes.
 
 import { NOTHING, Sum, totalOf } from '../metrics/rates.js'
 import type { Rates, Totals } from '../metrics/rates.js'
 import type { Figures, WaitCounts } from '../wire/figures.js'
 
 export type HistoryColumns = Record<keyof Rates | 'at', Array<number | null>>
-/** Gets a second, the oldest first, one for each ten seconds; null = not known. */
+/** Gets per second, one sample per ten seconds, the oldest first; null = not known. */
 export type Curve = Array<number | null>
 
 const STEP = 10_000
 const STEPS = 60
 const SPAN = STEP * STEPS
-/** Milliseconds before a deploy that it is compared with. */
+/** A deploy's loads are compared with those of this many milliseconds before it. */
 const COMPARED = 120_000
 
 export class History {
   latest: Rates = NOTHING
-  /** More is known of the time before somebody looked than when it was told of last. */
+  /** A member has reported its past since the last sample, so watchers need the history anew. */
   hasNews = false
   hasNewCurves = false
   readonly #openedAt = Date.now()
   readonly #past: Sum[] = Array.from({ length: STEPS }, () => new Sum())
   readonly #samples: Array<Rates & { at: number }> = []
   readonly #curves = new Map<string, Curve>()
-  /** Of each member in the step that is under way: gets a second of so many seconds. */
+  /** For each member, in the current step: the sum of its gets per second, and over how many seconds. */
   readonly #growing = new Map<string, { sum: number, seconds: number }>()
   #stepEnd = this.#openedAt + STEP
 
-  /** Samples since somebody looks. */
+  /** How many one-second samples there are. */
   get length (): number {
     return this.#samples.length
   }
@@ -44,7 +44,7 @@ export class History {
       if (from === undefined || from.ago - to.ago < 1) continue
       const seconds = (from.ago - to.ago) / 1_000
       for (let step = 0; step < STEPS; step++) {
-        // members make their notes at different times: what was the case in the middle of a step stands for all of it
+        // members make their notes at different times: the rate in the middle of a step stands for the whole step
         const middle = now - (this.#openedAt - SPAN + (step + 0.5) * STEP)
         if (middle > from.ago || middle <= to.ago) continue
         this.#past[step]?.add(from, to, seconds)
@@ -54,7 +54,7 @@ export class History {
     this.hasNews = true
   }
 
-  /** What was the case in the last second. @param told - by peer id, what each member told last, and before that */
+  /** Adds the sample of the last second. @param told - each member's latest and previous figures, by peer id */
   add (at: number, told: ReadonlyMap<string, { before?: Figures | undefined, figures: Figures }>): void {
     const sum = new Sum()
     for (const [id, { before, figures }] of told) {
@@ -88,7 +88,7 @@ export class History {
     this.#growing.clear()
   }
 
-  /** The oldest first. */
+  /** Returns all samples as columns, the oldest first. */
   columns (): HistoryColumns {
     const now = this.#samples.at(-1)?.at ?? this.#openedAt
     const past = this.#past.map((sum, step) => ({ at: this.#openedAt - SPAN + (step + 1) * STEP, ...sum.done(), isEmpty: sum.isEmpty }))
@@ -96,7 +96,7 @@ export class History {
     return columnsOf(all)
   }
 
-  /** Loads between two times that there would not have been at the rate of the two minutes before; undefined = that is not known. Times are as Date.now(). */
+  /** Returns how many more loads ran between two times than the rate of the two minutes before predicts; undefined = not known. Times are as Date.now(). */
   extraLoads (from: number, to: number): number | undefined {
     const { at, loads } = this.columns()
     const before = loads.filter((_, i) => (at[i] ?? 0) >= from - COMPARED && (at[i] ?? 0) < from).map(Number)
@@ -117,7 +117,7 @@ export function columnsOf (samples: ReadonlyArray<Rates & { at: number }>): Hist
   return { at: column('at'), gets: column('gets'), hits: column('hits'), loads: column('loads'), loadErrors: column('loadErrors'), peerErrors: column('peerErrors'), cached: column('cached'), median: column('median'), p99: column('p99') }
 }
 
-/** Three digits say as much as a curve shows. */
+/** Rounds to three digits, or to a whole number from 100 on: a curve shows no more. */
 function rounded (number: number | null): number | null {
   return number === null ? null : number >= 100 ? Math.round(number) : Number(number.toPrecision(3))
 }

@@ -1,9 +1,9 @@
-// What takes the memory of a cluster, and which loads took long: put together from what each member tells.
+// Merges the members' reports of which keys take the most memory, and which loads were slow.
 
 import type { ToldNews } from './happenings.js'
 
 export interface Holdings {
-  /** By the beginnings of keys. */
+  /** Memory use by key prefix. */
   beginnings: Array<{ group: string, beginning: string, bytes: number, items: number }>
   largest: Array<{ group: string, key: string, bytes: number }>
   /** `at` is as Date.now(). */

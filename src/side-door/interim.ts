@@ -1,4 +1,4 @@
-// Answers that an origin sends ahead of the real one (1xx), on their way to the client: RFC 9110 §15.2, RFC 8297 for Early Hints.
+// Passes an origin's interim answers (1xx) on to the client: RFC 9110 §15.2, RFC 8297 for Early Hints.
 
 import { STATUS_CODES } from 'node:http'
 import { isEndToEnd, isFieldValue } from './headers.js'
@@ -9,12 +9,12 @@ import type { Fields } from './headers.js'
 const FIRST = 102
 
 /**
- * Sends an interim answer to the client, whatever the origin wrote into it. Not by Node's `writeEarlyHints`: that throws for many valid links, and
- * its check of long ones takes seconds.
+ * Sends an interim answer to the client, whatever the origin wrote into it. Avoids Node's `writeEarlyHints`, which throws for many valid links, and
+ * takes seconds to check long ones.
  */
 export function sendInterim ({ incoming, outgoing }: { incoming: IncomingMessage, outgoing: ServerResponse }, status: number, headers: Fields): void {
   const { socket } = outgoing
-  // a client of HTTP/1.0 knows no interim answers; one that does not read gets no more of them
+  // a client of HTTP/1.0 knows no interim answers; a client that does not read gets no more of them
   const isWanted = status >= FIRST && !outgoing.headersSent && incoming.httpVersion !== '1.0'
   if (!isWanted || socket?.writable !== true || socket.writableNeedDrain) return
   const lines = Object.entries(headers).flatMap(([name, value]) => isEndToEnd(name) ? [value].flat().filter(isFieldValue).map(each => `${name}: ${each}\r\n`) : [])

@@ -11,18 +11,18 @@ import type { Groupcache } from '../interface/groupcache.js'
 
 /** One group that is served. Every member has to serve it alike. */
 export interface SideDoorGroup {
-  /** Where values come from: a URL with `{key}`, or `{+key}` whose slashes stay, in it, and at will `{group}`. @default none: there is what was put */
+  /** The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain `{group}`. @default none: the group has only what clients put */
   origin?: string | undefined
   /**
-   * Milliseconds that an answer lives which does not say so itself, and was asked for without a cookie. 'heuristic' = a tenth of the time since its
-   * `Last-Modified`, and two seconds without one. @default 60_000
+   * Milliseconds to keep an answer that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of the time since its
+   * `Last-Modified`, or two seconds without that header. @default 60_000
    */
   ttl?: number | 'heuristic' | undefined
-  /** As `ttl`, of 404 and 410. @default 10_000 */
+  /** As `ttl`, for answers with status 404 or 410. @default 10_000 */
   negativeTtl?: number | 'heuristic' | undefined
-  /** Milliseconds; of answers that say nothing. @default 0 */
+  /** Milliseconds of `stale-while-revalidate` for answers without that directive. @default 0 */
   staleWhileRevalidate?: number | undefined
-  /** Milliseconds; of answers that say nothing. @default 0 */
+  /** Milliseconds of `stale-if-error` for answers without that directive. @default 0 */
   staleIfError?: number | undefined
   /** Milliseconds that the origin may be silent. @default 60_000 */
   timeout?: number | undefined
@@ -33,30 +33,30 @@ export interface SideDoorGroup {
 export interface SideDoorOptions {
   /** The member that gets the side door. */
   cache: Groupcache
-  /** By name. A group of the service itself, as `cache.group` returned it, is there to be read and removed. @default { default: {} } */
+  /** The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values. @default { default: {} } */
   groups?: Record<string, SideDoorGroup | Group<unknown>> | undefined
-  /** Address or name to listen on. Another than loopback needs a token. @default '127.0.0.1' */
+  /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
   host?: string | undefined
-  /** 0 = any that is free. @default 4580 */
+  /** 0 = any free port. @default 4580 */
   port?: number | undefined
-  /** What a client has to show (`Authorization: Bearer …`) to change something, and, unless `host` is loopback, for all else. At least 16 characters. @default none */
+  /** Clients must send this token (`Authorization: Bearer …`) to change anything, and also to read unless `host` is loopback. At least 16 characters. @default none */
   token?: string
-  /** Host names, beside loopback's, that a request may be for; beyond loopback beside all addresses, and none = any name. @default [] */
+  /** The names that a request's `Host` may have, besides those of loopback. If `host` is not loopback, IP addresses are allowed too, and an empty list allows any name. @default [] */
   allowedHosts?: readonly string[] | undefined
-  /** Largest body that is kept, in bytes: one that is put is refused, one of an origin passed on. @default 16 MiB */
+  /** The largest body that is kept, in bytes. A larger PUT is refused; a larger answer of an origin is only passed on. @default 16 MiB */
   maxBodyBytes?: number | undefined
-  /** Requests a second of one client address; one more gets 429. @default 10_000 */
+  /** Requests per second from one client address; further requests get 429. @default 10_000 */
   rateLimit?: number | undefined
   /** Milliseconds that a get or a batch of them may take; changes take as long as members need to confirm them. @default 60_000 */
   timeout?: number | undefined
   /**
-   * Milliseconds that a connection stays open on which nothing is asked. Longer than a load balancer in front keeps its own (60 s as a rule): a request
-   * that comes just as the door closes gets a 502 there. @default 75_000
+   * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front (usually 60 s), which answers 502
+   * if the door closes a connection just as a request comes. @default 75_000
    */
   keepAliveTimeout?: number | undefined
-  /** Whether who looks up a key on the page sees the beginning of its value. @default false */
+  /** Whether the page shows the beginning of the value when somebody looks up a key. @default false */
   showValues?: boolean | undefined
-  /** What `/metrics` answers, in Prometheus' text format. @default none: 404 */
+  /** Returns the answer to `/metrics`, in Prometheus' text format. @default none: 404 */
   metrics?: (() => Promise<string>) | undefined
 }
 
@@ -83,7 +83,7 @@ export interface SideDoorSettings {
 }
 
 const DEFAULT_PORT = 4580
-/** Characters. Random ones of that length are past guessing, at WRONG_TOKENS a second; see guard.ts. */
+/** A random token of this many characters cannot be guessed at WRONG_TOKENS tries a second; see guard.ts. */
 const MIN_TOKEN_LENGTH = 16
 const MiB = 1024 * 1024
 const KNOWN = ['cache', 'groups', 'host', 'port', 'token', 'allowedHosts', 'maxBodyBytes', 'rateLimit', 'timeout', 'keepAliveTimeout', 'showValues', 'metrics'] as const satisfies ReadonlyArray<keyof SideDoorOptions>
@@ -115,7 +115,7 @@ export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
   }
 }
 
-/** Whether a `Host` header has a name that this door is known by. Others may be anybody's invention. */
+/** Whether a `Host` header has a name that this door is known by. A client may have made up any other name. */
 export function isOwnHost ({ allowedHosts }: Pick<SideDoorSettings, 'allowedHosts'>, header: string): boolean {
   const host = header.toLowerCase().replace(/:\d+$/, '')
   return allowedHosts.has(host) || isLoopbackHost(host) || host.endsWith('.localhost')
@@ -133,7 +133,7 @@ function hostOption (host: unknown): string {
 
 function tokenOption (token: unknown): string | undefined {
   if (token === undefined) return undefined
-  // RFC 6750 §2.1, so that it can stand in a header. What came is not shown: it is meant to be secret
+  // RFC 6750 §2.1, so that the token fits in a header. The error does not show the token, which is secret
   if (typeof token !== 'string' || token.length < MIN_TOKEN_LENGTH || !/^[\w.~+/-]+=*$/.test(token)) {
     throw new InvalidParametersError(`token: expected at least ${MIN_TOKEN_LENGTH} letters, digits and -._~+/, such as what openssl rand -hex 32 makes`)
   }

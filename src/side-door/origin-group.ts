@@ -31,19 +31,19 @@ export interface Wanted {
   signal: AbortSignal
   /** Milliseconds. */
   timeout: number
-  /** Told of 1xx answers of the origin. */
+  /** Called for each 1xx answer of the origin. */
   onInterim?: ((status: number, headers: Fields) => void) | undefined
 }
 
 export interface ClientAnswer extends Head {
   body: Uint8Array | BodyStream
-  /** In the terms of RFC 9211: in the cache, or else why the origin was asked. */
+  /** 'hit', or else why the origin was asked, in the terms of RFC 9211. */
   found: 'hit' | 'miss' | 'stale' | 'collapsed' | 'bypass' | 'method'
-  /** What the origin answered to this request: 304 where it confirmed what there was. */
+  /** The origin's status for this request: 304 if it confirmed the stored answer. */
   originStatus?: number
   /** Whether the group has the answer, or will have it in a moment. */
   isKept: boolean
-  /** `Age` as the origin sent it. Of an answer that was kept, it is calculated. */
+  /** `Age` as the origin sent it. For a stored answer, the door calculates the age instead. */
   sentAge?: string | undefined
 }
 
@@ -51,7 +51,7 @@ export interface ClientAnswer extends Head {
 interface WaitingClient {
   wanted: Wanted
   live: PromiseWithResolvers<ClientAnswer>
-  /** Once the origin has answered this client's request. */
+  /** Set once the origin has answered this client's request. */
   asked?: Pick<ClientAnswer, 'found' | 'originStatus'>
 }
 
@@ -69,13 +69,13 @@ export interface OriginGroupInit {
 
 /** Milliseconds for which an old answer is kept, so that the origin may say that nothing has changed. */
 const KEPT_TO_VALIDATE = 24 * 60 * 60 * 1_000
-/** For so many milliseconds the group takes an answer for fresh that is old from the start: with 0 it would not be kept, and with 1 the next client may get it. */
+/** The ttl in milliseconds of an answer that is stale on arrival. With 0 the group would not keep it, and with 1 the next client might get it as fresh. */
 const OLD_FROM_THE_START = 0.001
 /** Keys whose answers may not be kept: their clients need not wait for each other to find that out again. */
 const PASSING = { max: 10_000, ttl: 10_000 }
 /** Conditions that are not passed on: an answer that is fetched for the cache, too, has to have a body. A range is passed on, because the whole may be many times as long. */
 const CONDITIONS = ['if-match', 'if-none-match', 'if-modified-since', 'if-unmodified-since']
-/** What players ask for first. It is the whole, which can be kept. */
+/** The range that media players ask for first. It covers the whole body, so the answer can be kept. */
 const ALL_BYTES = /^\s*bytes=0-\s*$/i
 /** Conditions that a cache cannot decide (RFC 9111 §4.3.2). */
 const FOR_ORIGIN = ['if-match', 'if-unmodified-since']
@@ -124,15 +124,15 @@ export class OriginGroup {
     this.#init.relay.serve({
       group,
       answer: (question, signal) => this.#answerFor(question, signal),
-      // the old member refuses values that the removal does not reach, as long as they live
+      // if the removal misses a value, the old member refuses that value until it expires
       onOldMember: () => { group.removeByTag(FULL_TAG).catch(() => {}) }
     })
   }
 
-  /** An option of the group. {@link #previous} finds an old value for longer than clients do. */
+  /** Passed to the group as an option. Returns a longer time during {@link #previous}, which has to find values that are too old for clients. */
   readonly staleWhileRevalidate = (value: Uint8Array): number => this.#looksBack ? KEPT_TO_VALIDATE : envelopeTimes(value).staleWhileRevalidate
 
-  /** An option of the group. {@link load} decides for how long: it fails only where an old answer may take the place of a failure. */
+  /** Passed to the group as an option. {@link load} enforces the real limit: it fails only if an old answer may replace the failure. */
   readonly staleIfError = (): number => KEPT_TO_VALIDATE
 
   /** @throws LoadError when the origin does not answer */
@@ -145,14 +145,14 @@ export class OriginGroup {
     return other !== undefined && fits(other, wanted.headers) ? other : this.#pass(key, wanted)
   }
 
-  /** Sends a request of another kind to the origin. What it changes there is no longer here when this resolves (RFC 9111 §4.4). */
+  /** Passes a request such as POST to the origin. Before this resolves, the keys that the request changed are removed from the cache (RFC 9111 §4.4). */
   async send (key: string, wanted: Wanted & { body: Uint8Array }): Promise<ClientAnswer> {
     const answer: ClientAnswer = { ...await this.#pass(key, wanted), found: 'method' }
     if (wanted.method !== 'OPTIONS' && answer.status < 400) await this.#group?.removeMany([key, ...this.#keysNamedBy(answer, key)])
     return answer
   }
 
-  /** RFC 9111 §4.4: what an answer to a change leads to has changed as well. */
+  /** Returns the keys that an answer's `Location` and `Content-Location` name: they have changed as well (RFC 9111 §4.4). */
   #keysNamedBy ({ headers }: ClientAnswer, key: string): string[] {
     return ['location', 'content-location'].flatMap(name => {
       const place = valueOf(headers, name)
@@ -172,10 +172,10 @@ export class OriginGroup {
       const value = await this.#fetch(key, waiting, previous, context, stop.signal)
       if (value !== undefined) return value
       context.setTtl(0)
-      // members of protocol 1.0 ask for nothing but what is the same for all
+      // members of protocol 1.0 may wait for this load, and need an answer that suits all clients: so load again
       return this.#init.relay.isMixed && waiting !== undefined ? await this.load(key, context) : encodeEnvelope(NOT_KEPT)
     } catch (err) {
-      // if this load fails, the group answers with the old value; where that may not be, the failure becomes the value
+      // if this load fails, the group answers with the old value; if that value is too old, the failure becomes the value
       if (previous === undefined || mayStandIn(previous)) throw err
       context.setTtl(0)
       return encodeEnvelope({ ...NOT_KEPT, notes: { failure: messageOf(err) } })
@@ -218,14 +218,14 @@ export class OriginGroup {
     return encodeEnvelope({ ...head, body })
   }
 
-  /** Members of protocol 1.0 give their clients this answer. Those of today see that it is for nobody in particular, and ask the origin themselves. */
+  /** Encodes an answer that is not kept, for members of protocol 1.0 to give their clients. Newer members see `isPassing`, and ask the origin themselves. */
   async #forOldMembers (head: Head, answer: OriginAnswer, confirmed: Uint8Array | undefined): Promise<Uint8Array | undefined> {
     const body = this.#init.relay.isMixed ? confirmed ?? await new Spool(bodyOf(answer), this.#init.maxBodyBytes).whole : undefined
     answer.body.destroy()
     return body === undefined ? undefined : encodeEnvelope({ ...head, notes: { isPassing: true }, body })
   }
 
-  /** What the group has or gets for a key; undefined when this client has to ask the origin itself. */
+  /** Returns the answer that the group has or loads for a key; undefined if this client has to ask the origin itself. */
   async #find (key: string, wanted: Wanted): Promise<ClientAnswer | undefined> {
     const group = this.#group as Group<Uint8Array>
     const { relay } = this.#init
@@ -239,7 +239,7 @@ export class OriginGroup {
     return this.#findHere(key, wanted, begunAt)
   }
 
-  /** The same, from this member's group: if this member owns the key, it asks the origin. */
+  /** Like {@link #find}, but without the relay. If this member owns the key, it asks the origin. */
   async #findHere (key: string, wanted: Wanted, begunAt = Date.now()): Promise<ClientAnswer | undefined> {
     const group = this.#group as Group<Uint8Array>
     const waiting: WaitingClient = { wanted, live: Promise.withResolvers() }
@@ -252,7 +252,7 @@ export class OriginGroup {
     try {
       const before = group.stats()
       const kept = group.get(key, { signal: firstOf(wanted.signal, late.signal) })
-      // what is in memory is found before the call returns
+      // a value in memory is counted as a hit before the call returns
       const found = howFound(before, group.stats())
       // a client that has the head of its answer sees a later failure in the body
       answer = await Promise.race([waiting.live.promise, kept.then((bytes): ClientAnswer => {
@@ -317,12 +317,12 @@ export class OriginGroup {
     return { ...this.#forwarded(headers), ...sent, 'cdn-loop': [valueOf(headers, 'cdn-loop'), this.loopIdOf(this.#init.peerId)].filter(id => id !== undefined).join(', ') }
   }
 
-  /** What the client asked, unless a proxy in front of this door has said it. An origin that is asked over TLS would take `http` for a reason to redirect. */
+  /** Returns the protocol and host that the client used, for when no proxy in front has set them. Omits `http` for a TLS origin, which would answer with a redirect. */
   #forwarded ({ via, host }: Fields): Fields {
     return { ...(via === undefined || this.urls.isSecure ? {} : { 'x-forwarded-proto': 'http' }), ...(host === undefined ? {} : { 'x-forwarded-host': host }) }
   }
 
-  /** Takes a client that waits, whose headers go to the origin. Each is taken once. */
+  /** Takes a waiting client, whose headers go to the origin. Each client is taken only once. */
   #takeWaiting (key: string): WaitingClient | undefined {
     const all = this.#waiting.get(key)
     const [first] = all ?? []
@@ -337,7 +337,7 @@ export class OriginGroup {
       const bytes = this.#group?.peek(key)
       return bytes === undefined ? undefined : decodeEnvelope(bytes)
     } catch (err) {
-      // any member may have stored what is no answer; this load replaces it
+      // any member may have stored a value that is not an envelope; this load replaces it
       if (err instanceof EnvelopeError) return undefined
       throw err
     } finally {
@@ -357,20 +357,20 @@ export function howFound (before: GroupStats, after: GroupStats): 'hit' | 'miss'
   return after.joined > before.joined ? 'collapsed' : 'miss'
 }
 
-/** The key under which the answer for a request is kept that wants another answer than the first; undefined where no other client would want that answer. */
+/** Returns the key of the variant for a request that the first answer does not fit; undefined if the variant is personal, or has no valid key. */
 function variantOf (key: string, { headers, notes }: Head, request: Fields): string | undefined {
   const selection = selectionOf(valueOf(headers, 'vary') ?? '', request)
   const variant = `${key}\0${notes?.id ?? ''}\0${JSON.stringify(selection)}`
   return PERSONAL.some(name => (selection[name] ?? '') !== '') || !VARIANT.test(variant) || Buffer.byteLength(variant) > MAX_KEY_BYTES ? undefined : variant
 }
 
-/** Request headers that say what a selection does. */
+/** Turns a selection back into request headers. */
 function selectionIn (selection: Record<string, string> | string | undefined): Fields {
   const said = typeof selection === 'string' ? JSON.parse(selection) as Record<string, unknown> : selection ?? {}
   return Object.fromEntries(Object.entries(said).filter((entry): entry is [string, string] => typeof entry[1] === 'string' && entry[1] !== ''))
 }
 
-/** An origin that goes by the `X-Forwarded-Host` of this door redirects to it, where its paths are others: {@link OriginUrls.redirected} finds them. */
+/** An origin that follows `X-Forwarded-Host` redirects to this door's host, but with its own paths. Makes such a redirect relative, so that {@link OriginUrls.redirected} maps the path. */
 function leadHome ({ headers }: Head, { host, 'x-forwarded-host': others }: Fields): void {
   const target = typeof headers.location === 'string' && URL.canParse(headers.location) ? new URL(headers.location) : undefined
   if (others === undefined && target !== undefined && target.host === host) headers.location = `${target.pathname}${target.search}${target.hash}`

@@ -1,4 +1,4 @@
-// An HTTP origin: the URL that a key stands for, asking for it, and its body on the way to a client and to the cache.
+// Talks to an HTTP origin: builds the URL for a key, sends the request, and streams the body to a client and to the cache.
 
 import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import type { Fields } from './headers.js'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 
 const PLACE = /\{(\+?key|group)\}/g
-/** `%2B` of a key, once that is encoded. */
+/** Matches an escape in a key, such as `%2B`, after encodeURI has encoded its percent sign. */
 const ENCODED_TRIPLET = /%25([0-9a-f]{2})/gi
 /** Percent-encoded characters that mean something else in a URL once they are decoded. */
 const RESERVED_TRIPLET = /%(?=2[3-6BCF]|3[ABDF]|40)/gi
@@ -37,7 +37,7 @@ export function checkTemplate (template: unknown): asserts template is string {
 /**
  * The URLs of a group's keys, as `http://127.0.0.1:8000/items/{key}`; `{group}` stands for the group's name. Both are percent-encoded, slashes
  * too. `{+key}` is the key as a path, and a query, of the origin (RFC 6570 §3.2.3): its slashes, `?`, `&`, `=` and percent-encoded bytes stay.
- * What is behind a # would not be sent, so that is encoded.
+ * A # is encoded, because the text after it would not be sent.
  */
 export class OriginUrls {
   /** Whether keys may have queries of the origin in them. */
@@ -66,7 +66,7 @@ export class OriginUrls {
     return url
   }
 
-  /** A redirect of the origin, as the path of the side door that leads to the same place. A redirect to another place stays as it is. */
+  /** Rewrites an origin's redirect to the side door's path for the same place. A redirect to another place keeps its target. */
   redirected (location: string, key: string): string {
     const base = this.of(key)
     if (!URL.canParse(location, base)) return location
@@ -81,7 +81,7 @@ export class OriginUrls {
     return `/v1/${encodeURIComponent(this.#group)}/${path.replaceAll(RESERVED_TRIPLET, '%25')}${query.length === 0 ? '' : `%3F${query.join('?').replaceAll('%', '%25')}`}${hash}`
   }
 
-  /** The key that a URL of the origin stands for, if it is one of this group's. @param key - whose answer names the URL */
+  /** The key that a URL of the origin stands for, if it is one of this group's. @param key - the key whose answer names the URL */
   keyOf (location: string, key: string): string | undefined {
     const [path = ''] = this.redirected(location, key).split('#', 1)
     const start = `/v1/${encodeURIComponent(this.#group)}/`
@@ -101,16 +101,16 @@ export interface OriginRequest {
   /** Milliseconds for which the origin may be silent before the request fails. */
   timeout: number
   signal: AbortSignal
-  /** Told of 1xx answers. */
+  /** Called for each 1xx answer. */
   onInterim?: ((status: number, headers: Fields) => void) | undefined
 }
 
 export interface OriginAnswer {
   status: number
-  /** Of the answer, such as 1.0. */
+  /** The answer's HTTP version, such as 1.0. */
   httpVersion?: string | undefined
   headers: Headers
-  /** To be read to its end, or destroyed. */
+  /** The caller must read the body to its end, or destroy it. */
   body: AsyncIterable<Uint8Array> & { destroy (): unknown }
 }
 
@@ -151,12 +151,12 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
   }
   const status = response.statusCode ?? 0
   const isEmpty = method === 'HEAD' || BODILESS.includes(status)
-  // to destroy what has no body would end the connection, which is kept for the next request once it is read to its end
+  // drains an empty response, so that its connection is kept for the next request; destroying it would close the connection
   if (isEmpty) response.resume()
   return { status, httpVersion: response.httpVersion, headers: headersOf(response.rawHeaders), body: isEmpty ? Readable.from([]) : response }
 }
 
-/** Node's `request.setTimeout()` begins when the connection is made, and fires once. @param isHeldUp - the origin cannot send, for nobody reads */
+/** Fails a request whose origin is silent. Node's `request.setTimeout()` starts only once connected, and fires only once. @param isHeldUp - the origin cannot send, because nobody reads */
 function endAtSilence (request: ClientRequest, timeout: number, isHeldUp: () => boolean): void {
   request.once('socket', socket => {
     let wasHeldUp = false
@@ -177,17 +177,17 @@ function headersOf (raw: readonly string[]): Headers {
   return headers
 }
 
-/** A body on its way. */
+/** A body that is still arriving. */
 export interface BodyStream {
   next (): Promise<IteratorResult<Uint8Array, unknown>>
   /** Ends the source: nobody reads on. */
   return? (): unknown
 }
 
-/** A source as the body of a response. @param onBreak - called when the source breaks off, so that the client does not take a part for the whole */
+/** Wraps a source as the body of a response. @param onBreak - called when the source breaks off, so that the client does not take a part for the whole */
 export function streamOf (source: BodyStream, onBreak: () => void): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({
-    // with a first part there Node writes the headers as bytes; headers that it sends before any part it would encode as UTF-8
+    // an empty first chunk makes Node write the headers as bytes; it would encode headers sent before any chunk as UTF-8
     start (controller) { controller.enqueue(new Uint8Array(0)) },
     async pull (controller) {
       try {
@@ -208,7 +208,7 @@ export function streamOf (source: BodyStream, onBreak: () => void): ReadableStre
  * to the client alone, as fast as the client reads.
  */
 export class Spool implements BodyStream {
-  /** The whole body; undefined when it is larger than it may be. Rejects when the origin breaks off. */
+  /** The whole body; undefined if it exceeds `maxBytes`. Rejects when the origin breaks off. */
   readonly whole: Promise<Uint8Array | undefined>
   readonly #parts: Uint8Array[] = []
   readonly #source: AsyncIterator<Uint8Array>

@@ -1,4 +1,4 @@
-// The files of the live page, which are next to this file, the page of the manual that it links to, and uPlot, which draws its charts.
+// Serves the files of the live page, the page of the manual that it links to, and uPlot, which draws its charts.
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -12,7 +12,7 @@ const HTML = 'text/html; charset=utf-8'
 const SCRIPT = 'text/javascript; charset=utf-8'
 const STYLE = 'text/css; charset=utf-8'
 
-/** By path. */
+/** The files, by URL path. */
 const FILES: Readonly<Record<string, { readonly file: string, readonly type: string }>> = {
   '/': { file: './page/index.html', type: HTML },
   '/page.js': { file: './page/page.js', type: SCRIPT },
@@ -26,7 +26,7 @@ const FILES: Readonly<Record<string, { readonly file: string, readonly type: str
   '/uplot.css': { file: 'uplot/dist/uPlot.min.css', type: STYLE }
 }
 
-/** They show no data: the page itself asks for the token. */
+/** These paths need no token, because they show no data. The page itself asks for the token. */
 export const PAGE_PATHS = Object.keys(FILES)
 
 export function servePage (app: Hono<DoorEnv>): void {

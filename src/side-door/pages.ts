@@ -1,4 +1,4 @@
-// Where the live pages of other members are, for when the member that serves this one is in trouble.
+// Finds the URLs of other members' live pages, for when the member that serves this page is in trouble.
 
 import { isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -6,9 +6,9 @@ import { isLoopbackHost } from './options.js'
 
 /**
  * @param door - where a member's side door listens, as `127.0.0.1:4580`; '' = it has none
- * @param addresses - its multiaddrs
- * @param own - those of the member that serves the page
- * @returns null where it has no page, or one for its own machine only
+ * @param addresses - that member's multiaddrs
+ * @param own - the multiaddrs of the member that serves the page
+ * @returns null if that member has no page, or listens only on another machine's loopback
  */
 export function pageOf (door: string, addresses: readonly string[], own: readonly string[]): string | null {
   const [, host = '', port = ''] = /^(.+):(\d+)$/.exec(door) ?? []

@@ -1,4 +1,4 @@
-// How the owner of a key learns what a client of another member sent: the member asks it through a group of their own, whose keys are
+// Passes a client's request on to the owner of its key. The member asks the owner through a special group, whose keys are
 // questions, and whose loader answers them at the owner. Nothing is kept in that group.
 //
 //   client ──► this member ──► the owner of the key: joins a request to the origin that is under way, or makes one with the client's headers
@@ -24,11 +24,11 @@ interface RelayedGroup {
   group: Group<Uint8Array>
   /** Answers a question of another member. */
   answer: (question: RelayedRequest, signal: AbortSignal) => Promise<Uint8Array>
-  /** A member of protocol 1.0 was found that has the group as well. */
+  /** Called when a member of protocol 1.0 turns out to have this group as well. */
   onOldMember: () => void
 }
 
-/** For each member: how many spellings of a question are tried until one belongs to the owner of the key. */
+/** How many spellings of a question are tried, per member, to find one that the ring assigns to the key's owner. */
 const TRIES = 20
 /** Milliseconds between looks at a member that has joined: it may not have opened its door yet. */
 const LOOKS = [0, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000]
@@ -44,7 +44,7 @@ export function relayOf (cache: Groupcache): OwnerRelay {
 
 const turns = new WeakMap<Groupcache, Group<unknown>>()
 
-/** A group in which nothing is kept. Who has the claim to a key of it makes a change that depends on what there is; others wait, at whichever member. */
+/** Returns a group that keeps nothing and serves as a cluster-wide lock. A conditional change claims a key in it, and other conditional changes of that key wait. */
 export function turnsOf (cache: Groupcache): Group<unknown> {
   const group = turns.get(cache) ?? cache.group(TURNS_GROUP)
   turns.set(cache, group)
@@ -55,7 +55,7 @@ export class OwnerRelay {
   readonly #cache: Groupcache
   readonly #group: Group<Uint8Array>
   readonly #served = new Map<string, RelayedGroup>()
-  /** By peer id. A member that is not in it was not looked at yet. */
+  /** The kind of each member, by peer id. A member without an entry has not been checked yet. */
   readonly #kinds = new Map<string, 'old' | 'without a door' | 'of today'>()
   #timer: NodeJS.Timeout | undefined
   #asked = 0
@@ -108,7 +108,7 @@ export class OwnerRelay {
     if (delay !== undefined) this.#timer = setTimeout(() => { void this.#look().then(isDone => { if (!isDone) this.#lookSoon(at + 1) }) }, delay).unref()
   }
 
-  /** @returns whether all members are of today */
+  /** Checks which members have the relay group. @returns whether all have it */
   async #look (): Promise<boolean> {
     const ids = this.#cache.members.filter(({ self }) => !self).map(({ peerId }) => peerId.toString())
     if (ids.every(id => this.#kinds.get(id) === 'of today')) return true

@@ -28,12 +28,12 @@ import type { Door, DoorContext, DoorEnv } from './context.js'
 import type { AskOrigin } from './origin.js'
 
 export interface SideDoor {
-  /** As `http://127.0.0.1:4580`. */
+  /** For example `http://127.0.0.1:4580`. */
   readonly url: string
   readonly port: number
   /** The groups that this door created. Their values are encoded answers; use the side door to read them. */
   readonly groups: ReadonlyMap<string, Group<Uint8Array>>
-  /** Stops listening, and answers what was asked, for five seconds at the most. The member stays. */
+  /** Stops listening, and waits up to five seconds for the requests under way. The member keeps running. */
   close (): Promise<void>
 }
 
@@ -44,7 +44,7 @@ const CLOSING_LOOK = 20
 const MAX_HEADER_BYTES = 256 * 1024
 
 /**
- * Opens the side door of a member. Its groups are created on the member, so each name may be there but once.
+ * Opens the side door of a member. Its groups are created on the member, so the member must not have groups of these names yet.
  *
  * @throws InvalidParametersError when an option is wrong, or `host` is not loopback and there is no token
  * @throws DuplicateGroupError when the member has a group of one of the names
@@ -57,11 +57,11 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
     fetch: (request, env) => (app as DoorApp).fetch(request, env),
     hostname: settings.host,
     port: settings.port,
-    // by default it replaces the Request and Response of the whole process
+    // by default Hono's server replaces the Request and Response of the whole process
     overrideGlobalObjects: false,
     serverOptions: { keepAliveTimeout: settings.keepAliveTimeout, requestTimeout: settings.timeout, headersTimeout: Math.min(settings.timeout, 10_000), maxHeaderSize: MAX_HEADER_BYTES }
   }) as Server
-  // a member cannot give up a group: none is created where the door cannot listen, so that the caller may try another port
+  // listens before creating the groups: a member cannot drop a group, and the caller may want to try another port
   await once(server, 'listening')
   try {
     app = createDoorApp(settings)
@@ -89,11 +89,11 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
       insider.openDoor('')
       app.close()
       const closed = once(server, 'close')
-      // not the HTTP server's own: that would cut off answers whose last bytes are on their way
+      // not the HTTP server's own close(), which would cut off answers whose last bytes are on their way
       NetServer.prototype.close.call(server)
       for (const answer of answers) if (!answer.headersSent) answer.setHeader('Connection', 'close')
       for (const end = performance.now() + MAX_CLOSING; answers.size > 0 && performance.now() < end;) await delay(CLOSING_LOOK)
-      // ends its timer, and the connections on which nothing is under way
+      // ends the server's timer, and the connections on which nothing is under way
       server.close(() => { /* its error: it has stopped listening already */ })
       server.closeAllConnections()
       await closed
@@ -105,7 +105,7 @@ function limitedBody ({ maxBodyBytes }: SideDoorSettings): MiddlewareHandler<Doo
   const limit = bodyLimit({ maxSize: maxBodyBytes, onError: c => refuse(c as DoorContext, 413, 'BodyTooLarge', `a body may have ${maxBodyBytes} bytes`) })
   return async (c, next) => {
     const isChunked = c.req.header('transfer-encoding') !== undefined
-    // RFC 9112 §6.3: then there is no body
+    // RFC 9112 §6.3: a request with neither header has no body
     if (!isChunked && c.req.header('content-length') === undefined) return next()
     const { url, method, headers, signal, body } = c.req.raw
     // to count the bytes, Hono copies the request, and can copy none but a native one
@@ -129,7 +129,7 @@ export interface DoorApp {
  * @throws DuplicateGroupError when the member has a group of one of the names
  */
 export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askOrigin): DoorApp {
-  // before any is created: a group that was created stays
+  // checks all names before creating any group, because a group cannot be dropped again
   const taken = [...settings.groups].find(([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name))
   if (taken !== undefined) throw new DuplicateGroupError(taken[0])
   const groups = new Map([...settings.groups.keys()].map(name => [name, serve(name, settings, ask)]))
@@ -166,7 +166,7 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
   })
   app.use('/v1/*', async (c, next) => {
     await next()
-    // all but values change from moment to moment
+    // everything but cached values changes from moment to moment
     if (!c.res.headers.has('cache-control') && !c.res.headers.has('cache-status')) c.res.headers.set('Cache-Control', 'no-store')
   })
   app.get('/v1/status', c => c.json(board.status()))

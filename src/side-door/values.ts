@@ -19,7 +19,7 @@ import type { Fields } from './headers.js'
 import type { ClientAnswer, Wanted } from './origin-group.js'
 import type { Located, Member } from '../interface/group.js'
 
-/** Which key a request is about. */
+/** The group and key that a request is about. */
 export interface RequestedKey {
   served: Served
   key: string
@@ -79,14 +79,14 @@ function respond (c: DoorContext, { served, key }: RequestedKey, wanted: Wanted,
     for (const name of [...headers.keys()]) if (name.startsWith('content-') && name !== 'content-location' && name !== 'content-security-policy') headers.delete(name)
     return send(null, 304)
   }
-  // a client would wait for the body that it announces
+  // a client would wait for the body that Content-Length announces
   if (BODILESS.includes(status)) headers.delete('content-length')
   if (c.req.raw.method === 'HEAD' || BODILESS.includes(status)) return send(null, status)
   if (!(answer.body instanceof Uint8Array)) {
     const length = Number(valueOf(answer.headers, 'content-length'))
     const part = status === 200 && length > 0 ? partOf(wanted.headers, answer.headers, length) : undefined
     const isWhole = part !== undefined && part !== 'none' && part.end - part.start === length
-    // players go on with parts only after a 206
+    // media players ask for further ranges only after a 206
     if (isWhole) headers.set('content-range', `bytes 0-${length - 1}/${length}`)
     return send(streamOf(answer.body, () => { c.env.outgoing.destroy() }), isWhole ? 206 : status)
   }
@@ -126,7 +126,7 @@ export async function deleteValue (door: Door, c: DoorContext, { served, key }: 
   return c.body(null, 204)
 }
 
-/** Who owns a key, who would take its place, and which members have it in memory. */
+/** Answers with a key's owner, its successor, and the members that have the key in memory. */
 async function ownerOf (c: DoorContext, { served: { group }, key }: RequestedKey): Promise<Response> {
   return c.json(located({ group: group.name, key }, await group.locate(key)))
 }
@@ -141,10 +141,10 @@ function located (place: { group: string, key: string }, { owner, successor, cac
   }
 }
 
-/** Keys that a search brings at the most. */
+/** A search returns at most this many keys. */
 const MAX_FOUND = 100
 
-/** Keys in memory that begin with a text. */
+/** Answers with the keys in memory that begin with a prefix. */
 async function keysWith (c: DoorContext, { group }: Served): Promise<Response> {
   const keys: string[] = []
   for await (const key of group.keys({ prefix: c.req.query('prefix') ?? '' })) {
@@ -154,22 +154,22 @@ async function keysWith (c: DoorContext, { group }: Served): Promise<Response> {
   return c.json({ keys: keys.sort(), hasMore: false })
 }
 
-/** Characters of a value that are shown, and milliseconds that its owner has to tell it. */
+/** How many characters of a value are shown, and how many milliseconds its owner has to send it. */
 const MAX_TEXT = 2_000
 const VALUE_TIMEOUT = 2_000
 
-/** All that is known of a key, without loading it. */
+/** Answers with all that is known of a key, without loading it. */
 async function look (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   const { group } = served
   const found = await group.locate(key)
   const holder = found.cachedAt.toSorted((a, b) => Number(a.where === 'hot') - Number(b.where === 'hot'))[0]?.member ?? found.secondAt[0]
-  // a member of protocol 1.0 does not say it, nor does one that has just left
+  // a member of protocol 1.0 does not answer this, nor does a member that has just left
   const told = holder === undefined ? undefined : await insiderOf(door).figuresOf(holder.peerId.toString(), { past: false, keys: [{ group: group.name, key }] }).catch(() => undefined)
   const held = told?.held[0]
   return c.json({
     ...located({ group: group.name, key }, found),
     held: held === undefined ? null : { ...held, ttl: held.ttl === Infinity ? null : held.ttl },
-    // an old one would be loaded anew
+    // shows only a fresh value: a get of a stale value would load it anew
     ...(door.settings.showValues && held?.where === 'main' ? { value: await beginningOf(served, key) } : {})
   })
 }
@@ -180,17 +180,17 @@ async function beginningOf (served: Served, key: string): Promise<{ contentType:
     const text = isUtf8(body) ? Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString() : null
     return { contentType: valueOf(headers, 'content-type') ?? null, text: text?.slice(0, MAX_TEXT).toWellFormed() ?? null, isWhole: text === null || text.length <= MAX_TEXT }
   } catch {
-    // it has gone meanwhile, or was not stored by a side door
+    // the value has gone meanwhile, or was not stored by a side door
     return null
   }
 }
 
-/** Milliseconds since the origin sent an answer. The origin, or another member, has said when that was, so this is limited to what a header may say. */
+/** Milliseconds since the origin sent an answer. That time comes from the origin or another member, so the result is clamped to what an `Age` header may say. */
 function ageOf ({ storedAt }: Pick<Envelope, 'storedAt'>): number {
   return Math.min(Math.max(0, Date.now() - storedAt), MAX_SECONDS * 1000)
 }
 
-/** What the client of a request wants of a group. */
+/** Turns a client's request into the form that a group takes. */
 function wantedBy ({ settings }: Door, c: DoorContext): Wanted {
   const { httpVersion, headers: { host = '' }, socket: { remoteAddress } } = c.env.incoming
   // where the door has a token, `Authorization` is for the door and not for the origin
@@ -209,7 +209,7 @@ function headersOf (answer: ClientAnswer): Headers {
   for (const [name, value] of Object.entries(answer.headers)) for (const each of [value].flat()) headers.append(name, each)
   const age = ageOf(answer)
   const left = Math.ceil((answer.fresh - age) / 1000)
-  // RFC 9111 §5.1: it says that the origin did not make or confirm the answer for this request
+  // RFC 9111 §5.1: `Age` says that the origin did not make or confirm the answer for this request
   if (['hit', 'collapsed'].includes(answer.found) || answer.notes?.isAged === true) headers.set('age', answer.sentAge ?? String(Math.floor(age / 1000)))
   headers.append('cache-status', ['groupcache', ...howFound(answer), ...(Number.isFinite(answer.fresh) ? [`ttl=${Math.min(left, MAX_SECONDS)}`] : [])].join('; '))
   // a browser must not run a value as a page of this host, unless the origin has its own policy
@@ -218,7 +218,7 @@ function headersOf (answer: ClientAnswer): Headers {
   return headers
 }
 
-/** RFC 9211 §2. */
+/** Returns the parameters of `Cache-Status` (RFC 9211 §2). */
 function howFound ({ found, status, originStatus = status, isKept }: ClientAnswer): string[] {
   if (found === 'hit') return ['hit']
   return [
@@ -232,7 +232,7 @@ function howFound ({ found, status, originStatus = status, isKept }: ClientAnswe
 /** @throws Refusal when the request has a condition that does not hold */
 async function change ({ turns, settings: { timeout } }: Door, { served, key }: RequestedKey, request: Fields, run: () => Promise<void>): Promise<void> {
   if (request['if-match'] === undefined && request['if-none-match'] === undefined) return run()
-  // the key may be as long as keys can be
+  // claims a hash, because group name and key together may exceed the longest key
   const turn = await turns.claim(createHash('sha256').update(`${served.group.name}\0${key}`).digest('base64url'), { timeout })
   try {
     const { status, headers } = served.answerOf(await served.group.get(key))
@@ -312,7 +312,7 @@ async function getMany (door: Door, c: DoorContext, served: Served): Promise<Res
   return c.json({ values })
 }
 
-/** What a client is told of one key of several: an error of one key must not keep back the other values. */
+/** Returns the answer for one key of a batch. Returns its error instead of throwing it, so that the client still gets the other values. */
 async function envelopeOf (served: Served, key: string, value: unknown, wanted: Wanted): Promise<Envelope | Error> {
   try {
     let envelope = served.answerOf(value)
@@ -330,7 +330,7 @@ async function envelopeOf (served: Served, key: string, value: unknown, wanted: 
   }
 }
 
-/** A value in the JSON of several: text as text, all else as base64. */
+/** Encodes one value for a batch's JSON: UTF-8 as text, all else as base64. */
 function toJson (envelope: Envelope): Record<string, unknown> {
   const encoding = isUtf8(envelope.body) ? 'utf8' : 'base64'
   return {
@@ -357,10 +357,10 @@ function placeInQuery (c: DoorContext, served: Served): RequestedKey {
 /** Bytes of a body, from `start` to before `end`. */
 interface ByteRange { start: number, end: number }
 
-/** A comma may stand in the quotes. Some origins leave these out. */
+/** Matches the entity tags in a header. A quoted tag may contain a comma; some origins omit the quotes. */
 const TAGS = /(?:W\/)?"[^"]*"|[^\s,"]+/g
 
-/** Whether the client has the body already: `If-None-Match`, else `If-Modified-Since`. @param receivedAt - for an answer without dates */
+/** Whether the client has the body already: `If-None-Match`, else `If-Modified-Since`. @param receivedAt - used if the answer has no dates */
 function isKnown (request: Fields, answer: Fields, receivedAt: number): boolean {
   const tags = valueOf(request, 'if-none-match')
   if (tags !== undefined) return isAmong(tags, valueOf(answer, 'etag'))
@@ -369,7 +369,7 @@ function isKnown (request: Fields, answer: Fields, receivedAt: number): boolean 
   return since !== undefined && changed <= since
 }
 
-/** Whether a change may be made to what there is. @param current - its headers; undefined = there is nothing */
+/** Whether the request's conditions allow a change. @param current - the headers of the present value; undefined = there is none */
 function mayChange (request: Fields, current: Fields | undefined): boolean {
   const tag = valueOf(current ?? {}, 'etag')
   const match = valueOf(request, 'if-match')
@@ -378,7 +378,7 @@ function mayChange (request: Fields, current: Fields | undefined): boolean {
   return none === undefined || current === undefined || (none.trim() !== '*' && !isAmong(none, tag))
 }
 
-/** @returns undefined for the whole body, 'none' for a part that it does not have */
+/** @returns undefined for the whole body, 'none' for a range outside the body */
 function partOf (request: Fields, answer: Fields, length: number): ByteRange | 'none' | undefined {
   const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/i.exec(valueOf(request, 'range')?.trim() ?? '') ?? []
   if ((first === '' && last === '') || (first !== '' && last !== '' && Number(last) < Number(first))) return undefined
@@ -389,7 +389,7 @@ function partOf (request: Fields, answer: Fields, length: number): ByteRange | '
   return start < end ? { start, end } : 'none'
 }
 
-/** §13.1.2: by weak comparison. */
+/** Whether `tags` lists `tag`, by weak comparison (§13.1.2). */
 function isAmong (tags: string, tag: string | undefined): boolean {
   const plain = (text: string): string => text.replace(/^W\//, '')
   return tag !== undefined && (tags.trim() === '*' || tagsIn(tags).some(each => plain(each) === plain(tag)))

@@ -1,5 +1,5 @@
-// What is to be seen of the whole cluster: while somebody looks, this member asks all others for their figures once a second, adds them up, and keeps ten
-// minutes of them. While nobody does, it asks nobody and keeps nothing.
+// Collects the view of the whole cluster. While somebody watches, this member asks all members for their figures once a second, adds them up, and keeps ten
+// minutes of them. While nobody watches, it asks nobody.
 
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { performance } from 'node:perf_hooks'
@@ -30,13 +30,13 @@ export type { Mark } from './happenings.js'
 /** A member, with what it tells of itself. */
 export interface MemberLook extends MemberView {
   findings: Finding[]
-  /** In lists: see {@link placeOf}. */
+  /** The member's sort order in lists: see {@link placeOf}. */
   place: number
-  /** It died, and is expected back. */
+  /** The member died, and is expected back. */
   isMissing: boolean
-  /** Its own live page, where that can be reached; null = none is known. */
+  /** The URL of the member's own live page; null = no reachable page is known. */
   page: string | null
-  /** Undefined = it has not told any. Rates are a second, sizes bytes, times milliseconds. */
+  /** Undefined = the member has reported none. Rates are per second, sizes are bytes, times are milliseconds. */
   figures?: {
     version: string
     runtime: string
@@ -47,10 +47,10 @@ export interface MemberLook extends MemberView {
     cached: number
     maxBytes: number
     rss: number
-    /** Of one core. */
+    /** CPU use, where 1 = one core. */
     cpu: number
     delay: number
-    /** How long it took to answer. */
+    /** The median time that the member took to answer. */
     took: number
   }
 }
@@ -88,56 +88,56 @@ export interface DayLook {
 }
 
 export interface Watcher {
-  /** Told once, and anew when more is known of the time before. */
+  /** Called at first, and again whenever a member reports more of the time before watching began. */
   history (columns: HistoryColumns): void
-  /** Gets a second of each member, by peer id, every ten seconds. */
+  /** Called every ten seconds with each member's gets per second, by peer id. */
   curves (curves: Record<string, Curve>): void
   look (look: Look): void
-  /** It cannot go on. */
+  /** Called when the watch has ended with an error. */
   failed (err: Error): void
 }
 
 const SECOND = 1_000
-/** Milliseconds after which the others are not waited for any longer. */
+/** Milliseconds that a round waits for the members' answers. */
 const PATIENCE = 250
-/** Between the first two questions: rates need two. */
+/** Milliseconds between the first two rounds of questions: a rate needs two answers. */
 const FIRST_PAUSE = 500
-/** After a member came or went: gets that waited for it count for half a minute. */
+/** Slow gets are ignored this long after a member came or went: gets that waited for it stay in the counts for half a minute. */
 const DISTURBED_FOR = 45 * SECOND
 /** Milliseconds after which a member is asked anew what takes its memory. */
 const NEWS_INTERVAL = 10 * SECOND
 const SHOWN_FOR = 10 * 60 * SECOND
 const DAY = 24 * 60 * 60 * SECOND
 const MAX_MARKS = 40
-/** Milliseconds after the last member of a deploy came. */
+/** Loads count towards a deploy until this many milliseconds after its last join or leave. */
 const SETTLING = 30 * SECOND
 const MAX_HOTTEST = 12
-/** Answers that count in what is said of how quickly a member answers, and of how often it stands still: half a minute. */
+/** How many of a member's answers are used to judge its speed and its standstills: those of half a minute. */
 const ANSWERS = 30
-/** Of these, those that tell whom a member sees: for a moment it may not know of one that has just come back. */
+/** How many of the latest answers are used to count the members that a member sees: for a moment it may not know of a member that has just come back. */
 const LATELY = 10
 
 interface MemberReport {
-  /** How long it took. */
+  /** Milliseconds that the answer took. */
   readonly took: number
   /** How late the event loop was in the last second, and how long the process computed in it. */
   readonly delay: number
   readonly computed: number
-  /** Members that it sees. */
+  /** How many members the reporting member sees. */
   readonly sees: number
 }
 
-/** What is known of a member that is asked. */
+/** The state that the watch keeps for each member that it asks. */
 interface Seen {
   figures?: Figures
   before?: Figures
   answeredAt: number
   isAsked: boolean
   isOld: boolean
-  /** Of the last answers, the latest last. */
+  /** The reports from the last ANSWERS answers, the latest last. */
   answers: MemberReport[]
   news?: ToldNews
-  /** The number of that. */
+  /** The member's `process.news` counter when `news` was read. */
   newsRead?: number
   newsAskedAt?: number
 }
@@ -157,13 +157,13 @@ export class Watch {
     this.#board = board
   }
 
-  /** @returns what ends it */
+  /** Adds a watcher. @returns a function that removes it */
   open (watcher: Watcher): () => void {
     this.#watchers.add(watcher)
     if (this.#ending === undefined) {
       const { signal } = this.#ending = new AbortController()
       this.#run(signal).catch((err: unknown) => {
-        // nobody's page is worth the end of a process; who looks next has it begin anew
+        // an error here must not end the process; the next watcher starts the loop anew
         if (signal.aborted) return
         for (const each of this.#watchers) each.failed(err as Error)
         this.close()
@@ -189,7 +189,7 @@ export class Watch {
         const { news } = process.news === 0 ? {} : await insiderOf(this.#door).figuresOf(id, { past: false, keys: [], news: true, day: true })
         return news === undefined ? undefined : { news, at: Date.now() }
       }
-      // who has left, or does not answer, has no part in it
+      // a member that has left, or does not answer, is left out
       return (await Promise.race([ask().catch(() => undefined), pause(SECOND, undefined, { ref: false })])) ?? []
     }))).flat()
     const now = Date.now()
@@ -218,7 +218,7 @@ export class Watch {
       if (signal.aborted) return
       const passed = performance.now() - before
       before += passed
-      // while this member stood still itself, it has heard nobody
+      // time in which this member stood still does not count as silence of the others
       for (const each of seen.values()) each.answeredAt += Math.max(0, passed - SECOND - PATIENCE)
       this.#assemble(seen, history)
       await wait(next + SECOND - performance.now())
@@ -227,7 +227,7 @@ export class Watch {
 
   // ---- asking ----
 
-  /** Resolves when all have answered, or nobody waits for the others any more. */
+  /** Asks all members for their figures. Resolves when all have answered, or after PATIENCE. */
   async #ask (seen: Map<string, Seen>, history: History, wait: (ms: number) => Promise<void>): Promise<void> {
     const ids = this.#door.settings.cache.members.map(({ peerId }) => peerId.toString())
     for (const id of seen.keys()) if (!ids.includes(id)) seen.delete(id)
@@ -261,7 +261,7 @@ export class Watch {
       seen.answers.push({ took: now - askedAt, delay, computed: cpu - (before?.process.cpu ?? 0), sees: members })
       if (seen.answers.length > ANSWERS) seen.answers.shift()
     } catch (err) {
-      // who has left, or does not answer, is told of by the membership, and by how long it has been silent
+      // other errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
       seen.isOld = err instanceof UnsupportedProtocolError
     } finally {
       seen.isAsked = false
@@ -273,7 +273,7 @@ export class Watch {
   #assemble (seen: ReadonlyMap<string, Seen>, history: History): void {
     const now = performance.now()
     const at = Date.now()
-    // of one that has not answered this time, nothing counts
+    // leaves out members that have not answered in the last two seconds
     const told = new Map([...seen].filter(([, { answeredAt, figures }]) => figures !== undefined && now - answeredAt < 2 * SECOND) as Array<[string, Seen & { figures: Figures }]>)
     const hadNews = history.hasNews
     history.add(at, new Map([...told].map(([id, { before, figures }]) => [id, { before, figures }])))
@@ -283,7 +283,7 @@ export class Watch {
     const members = this.#members(seen, now, happened)
     const groups = groupsOf([...told.values()], this.#look?.whole.groups)
     this.#hottest = this.#hottestOf([...told.values()].map(({ figures }) => figures))
-    // callers who waited for a member that went or stood still, or run in one that has just started, say nothing of the others
+    // slow gets say nothing about the cluster while a member comes, goes or stands still, or if they ran in a member that has just started
     const isDisturbed = [...seen.values()].some(({ answers }) => answers.some(({ delay }) => delay > SECOND)) || happened.marks.some(mark => at - mark.at < DISTURBED_FOR) || members.some(({ findings }) => findings.some(({ manual }) => manual === 'a-member-does-not-answer'))
     const settled = isDisturbed ? [] : [...told.values()].flatMap(({ figures }) => figures.process.uptime < NEW_FOR ? [] : figures)
     const slow = settled.reduce((sum, { process }) => sum + process.recentSlow, 0)
@@ -304,7 +304,7 @@ export class Watch {
     const names = new Set(views.filter(isPresent).map(({ name }) => name))
     const isMissing = ({ peerId }: MemberView): boolean => missing.some(({ id }) => id === peerId)
     const known = new Set(views.map(({ peerId }) => peerId))
-    // whose successor is there is told of by a mark
+    // hides a gone member whose name a present member has taken: a mark shows that change
     const shown = [...views.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))), ...missing.filter(({ id }) => !known.has(id)).map(viewOf)]
     const findings = findingsOf(shown.map((view): MemberFacts => {
       const { isOld = false, answeredAt = now, figures, answers = [] } = seen.get(view.peerId) ?? {}
