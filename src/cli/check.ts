@@ -1,4 +1,4 @@
-// One answer to whether the cluster is well, for scripts and probes.
+// The command `check`: says once whether the cluster is well, for scripts and probes.
 
 import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
 import { CliError } from './command.js'
@@ -7,9 +7,9 @@ import { LATE, NEW_FOR } from '../side-door/findings.js'
 import type { Command } from './command.js'
 import type { Look } from '../side-door/watch.js'
 
-/** One a second. A member that has said nothing by then is frozen, or cut off, and the verdict says so. */
+/** How many looks, one a second, the check waits for. A member that has said nothing by then is frozen or cut off, and the verdict says so. */
 const MOST_LOOKS = 6
-/** Milliseconds. The member that is asked may freeze, and a proxy may hold back its stream. */
+/** Milliseconds for the whole stream: the member that is asked may freeze, and a proxy may hold the stream back. */
 const DEADLINE = 20_000
 const WIDE = 100
 
@@ -43,12 +43,12 @@ export const check: Command = {
   }
 }
 
-/** A member's event loop was late in the last second. The verdict needs some seconds to tell whether it is so again and again. */
+/** Whether a member's event loop was late in the last second. The verdict needs some seconds to tell whether that keeps happening. */
 function mayStandStill ({ figures, findings }: Look['members'][number]): boolean {
   return figures !== undefined && figures.delay > LATE && figures.uptime >= NEW_FOR && findings.every(({ level }) => level === 'note')
 }
 
-/** A member is there, and has told nothing yet. The verdict ignores a suspicion, and tells of silence only after some seconds. */
+/** Whether a member is present, but has reported nothing yet. The verdict ignores a suspicion, and reports silence only after some seconds. */
 function isUnheard ({ state, figures, findings }: Look['members'][number]): boolean {
   return figures === undefined && (state === 'alive' ? findings.length === 0 : state === 'suspect' && findings.every(({ level }) => level === 'note'))
 }

@@ -53,7 +53,7 @@ class Client {
     await this.#request(method, path, CHANGE_TIMEOUT)
   }
 
-  /** What a stream of events tells, by the names of the events, until the member goes or the command is told to end. @param timeout - for all of it @throws CliError */
+  /** Yields the name and data of each server-sent event, until the member goes or the command is told to end. @param timeout - for the whole stream @throws CliError */
   async * events (path: string, timeout = Infinity): AsyncGenerator<[string, unknown]> {
     const signal = this.#signalFor(timeout)
     const { body } = await this.#request('GET', path, timeout, signal)

@@ -10,7 +10,7 @@ type ParseArgsOptionsConfig = NonNullable<ParseArgsConfig['options']>
 export interface Flag {
   readonly type: 'string' | 'boolean'
   readonly short?: string
-  /** May be there several times. */
+  /** The flag may be repeated. */
   readonly multiple?: boolean
   /** Stands for the value in the help. */
   readonly value?: string
@@ -26,9 +26,9 @@ export interface Parsed {
 export interface Shell {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly isTerminal: boolean
-  /** Of the terminal, as it is now. */
+  /** Returns the terminal's current number of rows. */
   readonly rows?: () => number
-  /** Has a listener told of each key that is pressed. Absent where there is no keyboard. @returns what ends that */
+  /** Calls `listener` for each key that is pressed. Absent if there is no keyboard. @returns a function that stops listening */
   readonly onKey?: ((listener: (key: string) => void) => () => void) | undefined
   readonly print: (text: string) => void
   /** Aborts when the command is told to end. */
@@ -37,13 +37,13 @@ export interface Shell {
 
 export interface Command {
   readonly name: string
-  /** What follows the name, as in `<group> <key>`. */
+  /** The names of the positional arguments, as in `<group> <key>`. */
   readonly args: readonly string[]
   readonly summary: string
-  /** Paragraphs. */
+  /** Further paragraphs for the help. */
   readonly details?: string
   readonly flags: Readonly<Record<string, Flag>>
-  /** @returns the exit code, where it is another one than 0 */
+  /** @returns the exit code; nothing = 0 */
   run (parsed: Parsed, shell: Shell): Promise<number | void>
 }
 
@@ -72,7 +72,7 @@ export function helpOf ({ name, args, summary, details, flags }: Command): strin
 
 /** `NAME=value` with or without quotes, as files of environment variables have it. */
 const ASSIGNMENT = /^(?:export\s+)?[A-Za-z_]\w*=(["']?)([^=].*)\1$/
-/** Of a secret; see {@link MIN_SECRET_BYTES} */
+/** The least length of a secret; see {@link MIN_SECRET_BYTES} */
 const MIN_LENGTH = 8
 
 /** @param what - the option that names the file @throws CliError */
@@ -84,11 +84,11 @@ export async function readText (file: string, what: string): Promise<string> {
 }
 
 /**
- * The secret of the cluster, and the token of a side door. From the environment or a file, never from the command line, which other users of a
+ * Reads the cluster's secret or a side door's token. Takes it from the environment or a file, never from the command line, which other users of a
  * machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the file of `GROUPCACHE_TOKEN_FILE`, else the file that a
  * configuration names.
  *
- * @returns of a file: first the secret without what editors and other programs put around it; then, if it differs, the text as it is, which members of protocol 1.0 take for the secret
+ * @returns for a file: first the secret without what editors and other programs put around it; then, if it differs, the text as it is, which members of protocol 1.0 take for the secret
  * @throws CliError
  */
 export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { env }: Shell, configured?: string): Promise<string[]> {
@@ -121,10 +121,10 @@ function decoded (bytes: Buffer): string | undefined {
   return isUtf8(bytes) ? new TextDecoder().decode(bytes) : undefined
 }
 
-/** What Windows-1252 has from 0x80 to 0x9f. The TextDecoder of Node.js 20 has control characters there, and members of one secret may run on several versions. */
+/** The characters of Windows-1252 from 0x80 to 0x9f. The TextDecoder of Node.js 20 gives control characters there, and members that share a secret may run on different versions. */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
 
-/** Text of older programs of Windows; undefined where control characters show that the bytes are no text. */
+/** Decodes Windows-1252, which older Windows programs write; undefined if control characters show that the bytes are not text. */
 function westernText (bytes: Buffer, file: string): string | undefined {
   const text = bytes.toString('latin1').replace(/[\u0080-\u009f]/g, letter => WINDOWS_1252[letter.charCodeAt(0) - 0x80] as string)
   if (/[^\P{Cc}\t\r\n]/u.test(text)) return undefined

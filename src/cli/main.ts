@@ -18,9 +18,9 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 const goesOn = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
 // a program that reads only a part of the output, such as head, closes the pipe: no failure
 process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => { if (!goesOn) process.exit(code === 'EPIPE' ? 0 : 1) })
-// there is nowhere left to tell of that
+// an error on stderr cannot be reported anywhere
 process.stderr.on('error', () => {})
-/** The terminal hands over each key at once then, and so also Ctrl-C. */
+/** Listens for keys in raw mode. The terminal then hands over Ctrl-C as a key too, so this turns it into SIGINT. */
 function onKey (listener: (key: string) => void): () => void {
   const { stdin } = process
   const hear = (key: string): void => {
@@ -41,5 +41,5 @@ process.exitCode = await run(process.argv.slice(2), {
   print: text => { process.stdout.write(`${text}\n`) },
   complain: text => { process.stderr.write(`${text}\n`) }
 })
-// who listens to the parent, as PM2's module does, would keep the process alive
+// a listener for messages from the parent, such as PM2's module, would keep the process alive
 process.channel?.unref()

@@ -1,5 +1,5 @@
-// serve: a member of the cluster with a side door, for programs in any language. store: the same for one that keeps values of all groups. What they are told: by flags,
-// else by the environment, else by a file of JSON.
+// `serve` runs a member with a side door, for programs in any language. `store` runs such a member that keeps values of all groups. Both take options from flags,
+// else from the environment, else from a JSON file.
 
 import { CliError, readText, secretsIn } from './command.js'
 import { bootstrap } from '../discovery/bootstrap.js'
@@ -53,7 +53,7 @@ const THOUSANDS = /^\s*\d{1,3}([.,]\d{3})+\s*$/
 export interface ServeOptions {
   node: GroupcacheOptions
   door: Omit<SideDoorOptions, 'cache'>
-  /** Of each group. */
+  /** The memory limit of each group; for a store, of all groups together. */
   maxBytes: number | undefined
 }
 
@@ -107,7 +107,7 @@ class Layers {
   }
 }
 
-/** @param known - the flags that there are @throws CliError @throws InvalidParametersError for an address or a name that discovery refuses */
+/** @param known - the command's flags @throws CliError @throws InvalidParametersError for an address or a name that discovery refuses */
 export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_FLAGS): Promise<ServeOptions> {
   const file = await inFile(parsed.flags.config ?? (shell.env.GROUPCACHE_CONFIG || undefined), known)
   const layers = new Layers(parsed.flags, inEnvironment(shell.env, known), file)
@@ -157,7 +157,7 @@ function discoveryOf (words: readonly string[]): Discovery[] {
   return seeds.length === 0 ? others : [...others, bootstrap(seeds)]
 }
 
-/** @param isStore - its limit is for all groups, and it serves none by itself: the applications have theirs */
+/** @param isStore - a store has one limit for all groups, and gets no default group here: the applications define the groups */
 function groupsOf (layers: Layers, isStore: boolean): Record<string, SideDoorGroup> {
   const shared: SideDoorGroup = defined({
     ttl: layers.number('ttl', TIMES) ?? 'heuristic',
@@ -177,7 +177,7 @@ function groupsOf (layers: Layers, isStore: boolean): Record<string, SideDoorGro
   return Object.keys(groups).length === 0 && !isStore ? { default: shared } : groups
 }
 
-/** Of `one,two=http://…`. A comma may belong to a URL: before its {key}, and from its query on, unless another group with a URL follows. */
+/** Splits a list such as `one,two=http://…`. A comma may belong to a URL: before its {key}, and from its query on, unless another group with a URL follows. */
 function groupsIn (text: string): string[] {
   const groups: string[] = []
   for (const part of text.split(',')) {
@@ -189,7 +189,7 @@ function groupsIn (text: string): string[] {
   return groups
 }
 
-/** `GROUPCACHE_HTTP_PORT` is `http-port`. Kubernetes puts one there, too, for a service `groupcache-http`: `tcp://10.0.0.7:4580`. */
+/** `GROUPCACHE_HTTP_PORT` is `http-port`. Kubernetes sets that variable too, to `tcp://10.0.0.7:4580` for a service `groupcache-http`; such a value is ignored. */
 function inEnvironment (env: Shell['env'], known: typeof SERVE_FLAGS): Record<string, unknown> {
   return Object.fromEntries(Object.keys(known).map(name => {
     const value = env[`GROUPCACHE_${name.toUpperCase().replaceAll('-', '_')}`]
@@ -213,7 +213,7 @@ async function inFile (file: unknown, known: typeof SERVE_FLAGS): Promise<Record
   return options as Record<string, unknown>
 }
 
-/** People write comments and a comma after the last item, as other programs' configurations have them. What an error says of places stays right. */
+/** Blanks out comments and trailing commas, which people know from other programs' configurations. Positions in error messages stay right. */
 function withoutExtras (json: string): string {
   const blank = (text: string, string?: string): string => string ?? text.replaceAll(/\S/g, ' ')
   return json.replaceAll(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[\s\S]*?\*\//g, blank).replaceAll(/("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])/g, blank)
@@ -252,7 +252,7 @@ async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAG
     const open = await createSideDoor({ ...door, groups, cache, metrics: () => register.metrics() }).catch((err: NodeJS.ErrnoException) => {
       throw err.code === 'EADDRINUSE' ? new CliError(`${err.message}: choose another port by --http-port, 0 for any that is free`, 1) : err
     })
-    // the member takes up the values of its folder, for two seconds at the most, before it says that it is there
+    // the member takes up the values of its folder, for two seconds at the most, before it announces that it is up
     if (node.folder !== undefined) await cache.ready({ members: 1 })
     shell.print(`member ${cache.name} of cluster ${cache.cluster} at ${cache.multiaddrs.join(' ')}`)
     shell.print(`side door at ${open.url}, groups ${Object.keys(groups ?? {}).map(name => JSON.stringify(name)).join(', ')}`)

@@ -2,12 +2,12 @@
 
 import type { Curve } from '../side-door/history.js'
 
-/** Samples of one a second. */
+/** The number of one-second samples in ten minutes. */
 export const MINUTES_10 = 600
 const SPARKS = '▁▂▃▄▅▆▇█'
 const SPARKS_WIDE = 30
 
-/** Ten minutes, each letter the most of twenty seconds. */
+/** Draws ten minutes as a sparkline. Each character shows the peak of twenty seconds. */
 export function sparks (curve: Curve): string {
   const wide = Math.ceil(MINUTES_10 / SPARKS_WIDE)
   const columns = Array.from({ length: SPARKS_WIDE }, (_, i) => Math.max(0, ...curve.slice(Math.max(0, curve.length - (SPARKS_WIDE - i) * wide), Math.max(0, curve.length - (SPARKS_WIDE - i - 1) * wide)).map(Number)))
@@ -15,7 +15,7 @@ export function sparks (curve: Curve): string {
   return columns.map(column => SPARKS[most === 0 ? 0 : Math.round(column / most * (SPARKS.length - 1))]).join('')
 }
 
-/** Columns of numbers are set to the right. @param widest - that a cell may be: a longer text is cut in the middle, because keys differ at their end */
+/** Formats a table, with numbers aligned right. @param widest - the most characters in a cell: a longer text is cut in the middle, because keys differ at their end */
 export function table (head: readonly string[], rows: ReadonlyArray<ReadonlyArray<string | number>>, widest = Infinity): string {
   const texts = [head, ...rows].map(row => row.map(cell => typeof cell === 'number' ? cell.toLocaleString('en') : cut(plain(cell), widest)))
   const widths = head.map((_, column) => Math.max(...texts.map(row => (row[column] ?? '').length)))
@@ -29,7 +29,7 @@ function cut (text: string, widest: number): string {
   return `${text.slice(0, widest - end - 1).toWellFormed()}…${text.slice(-end).toWellFormed()}`
 }
 
-/** Breaks a text between words. @param indent - of each line */
+/** Breaks a text between words. @param indent - put before each line */
 export function lines (text: string, wide: number, indent = ''): string[] {
   const broken: string[] = []
   for (const word of text.split(' ')) {
@@ -40,7 +40,7 @@ export function lines (text: string, wide: number, indent = ''): string[] {
   return broken
 }
 
-/** Text from elsewhere, without characters that steer the terminal. */
+/** Escapes the characters in untrusted text that would steer the terminal. */
 export function plain (text: string): string {
   // eslint-disable-next-line no-control-regex -- these are what is looked for
   return text.replaceAll(/[\u0000-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
@@ -53,7 +53,7 @@ export function size (bytes: number | null | undefined): string {
   return `${(bytes / 1024 ** (['KiB', 'MiB', 'GiB', 'TiB'].indexOf(unit) + 1)).toFixed(1)} ${unit}`
 }
 
-/** Of something that happens so often in a second. */
+/** Formats a rate per second. */
 export function rate (number: number | undefined): string {
   if (number === undefined) return '–'
   return number >= 10 || Number.isInteger(number) ? Math.round(number).toLocaleString('en') : number.toFixed(1)

@@ -1,4 +1,4 @@
-// top: what the whole cluster does, once a second.
+// The command `top`: shows what the whole cluster does, once a second.
 
 import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
 import { CliError } from './command.js'
@@ -57,7 +57,7 @@ export const top: Command = {
   }
 }
 
-/** Of the time before somebody looked there is one sample for ten seconds. */
+/** Expands a history to one sample a second. For the time before watching began, it has only one per ten seconds. */
 function eachSecond (history: HistoryColumns, name: 'gets' | 'loads'): Curve {
   const { at } = history
   return history[name].flatMap((rate, i) => Array<number | null>(Math.min(MINUTES_10, Math.max(1, Math.round((Number(at[i]) - Number(at[i - 1] ?? at[i])) / 1_000)))).fill(rate))
@@ -76,15 +76,15 @@ function pagesOf ({ members }: Look): string {
   return members.flatMap(({ self, page }) => self || page === null ? [] : plain(page)).slice(0, 3).join(' or ')
 }
 
-/** Columns of a terminal that are enough, and what of them a key and a name may take. */
+/** The width of the screen in columns, and the most that a key or a name may take. */
 const WIDE = 100
 const WIDEST = 30
-/** Lines that the rest takes, and the fewest that each list has. */
+/** The lines that the screen needs besides its lists, and the fewest lines that each list gets. */
 const OTHER_LINES = 14
 const FEWEST = 3
 const MANY = 12
 
-/** @param rows - of the terminal */
+/** @param rows - the terminal's height */
 function screen ({ name, cluster, members, whole: { at, verdict, rates, hottest, groups, marks } }: Look, curves: { gets: Curve, loads: Curve }, rows = Infinity): string {
   const room = Math.max(FEWEST, Math.min(MANY, Math.floor((rows - OTHER_LINES) / 4)))
   const sorted = members.toSorted((a, b) => a.place - b.place)
