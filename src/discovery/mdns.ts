@@ -128,7 +128,7 @@ function speakIPv6 (multicastDns: typeof createMulticastDns, { zone, tag, interv
     const timers = [setTimeout(ask, FIRST_QUERIES.at(-1)).unref(), setInterval(ask, interval).unref()]
     udp.once('close', () => { for (const timer of timers) clearTimeout(timer) })
   })
-  udp.bind({ port: PORT, address: '::' })
+  udp.bind({ port: PORT, address: '::', exclusive: true })
   return mdns
 }
 

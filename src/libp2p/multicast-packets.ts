@@ -54,10 +54,18 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   })
 }
 
-/** Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. */
+/**
+ * Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. Each socket is bound for this process
+ * alone: workers of node:cluster would share it, and each packet would reach only one worker.
+ */
 export function socketsMadeBy (work: () => void): Socket[] {
   const sockets: Socket[] = []
-  const onSocket = (message: unknown): void => { sockets.push((message as { socket: Socket }).socket) }
+  const onSocket = (message: unknown): void => {
+    const { socket } = message as { socket: Socket }
+    const bind = socket.bind.bind(socket)
+    socket.bind = ((port: number, address?: string, onBound?: () => void) => bind({ port, address, exclusive: true }, onBound)) as Socket['bind']
+    sockets.push(socket)
+  }
   subscribe('udp.socket', onSocket)
   try {
     work()

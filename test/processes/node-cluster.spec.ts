@@ -1,13 +1,18 @@
 // Workers of node:cluster share the ports they listen on, unless told not to: each has to be a member of its own.
 
 import { expect } from 'chai'
+import { execFile } from 'node:child_process'
 import nodeCluster from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { program } from '../support/program.js'
+import { promisify } from 'node:util'
+import { leaveOut } from '../support/leave-out.js'
+import { Lan, obstacle } from '../support/namespaces.js'
+import { argumentsOf, program } from '../support/program.js'
 import type { Worker } from 'node:cluster'
 
 const WORKER = new URL('../support/cluster-worker.ts', import.meta.url)
+const PRIMARY = new URL('../support/cluster-of-workers.ts', import.meta.url)
 
 describe('workers of node:cluster', function () {
   this.timeout(300_000)
@@ -37,4 +42,19 @@ describe('workers of node:cluster', function () {
     await Promise.all(exits)
     expect(workers.map(worker => worker.process.exitCode)).to.deep.equal([0, 0, 0, 0])
   })
+
+  for (const [type, prefix, listen] of [['udp4', '10.231.9', '/ip4/0.0.0.0/tcp/0'], ['udp6', 'fd00:231:9::', '/ip6/::/tcp/0']] as const) {
+    it(`find each other through mdns(), each with a ${type} socket of its own: on a shared one, a packet reaches one worker`, async function () {
+      const reason = obstacle()
+      if (reason !== undefined) leaveOut(this, reason)
+      const lan = new Lan(prefix)
+      try {
+        const { namespace } = lan.addHost(lan.addSwitch())
+        const { stdout } = await promisify(execFile)('ip', ['netns', 'exec', namespace, process.execPath, ...argumentsOf(PRIMARY), randomUUID(), listen, '3'])
+        expect(JSON.parse(stdout)).to.include({ [type]: 3 })
+      } finally {
+        lan.remove()
+      }
+    })
+  }
 })
