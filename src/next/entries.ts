@@ -289,6 +289,7 @@ export class Revalidations {
   readonly #lent = new LRUCache<string, { readonly since: number, readonly madeAt: number }>({ max: MAX_LENT, ttl: LENT })
   /** For each member, the time on its clock at its last answer. */
   readonly #asked = new Map<string, number>()
+  #latestNow = 0
   /** Revalidations that have just begun: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()
   /** The value of {@link GroupHandle.lapses} at which this process last asked the others, and the promise of that catch-up. */
@@ -399,7 +400,7 @@ export class Revalidations {
   }
 
   #note (told: readonly TagNote[]): void {
-    const noted = Date.now()
+    const noted = this.#steadyNow()
     for (const [tag, expired, stale, until] of told) {
       this.#heard = { since: performance.now(), latest: Math.max(this.#heard.latest, expired, stale) }
       const known = this.#timesOf(tag)
@@ -417,12 +418,18 @@ export class Revalidations {
   }
 
   #answer (question: TagQuestion): TagAnswer {
-    const now = Date.now()
+    const now = this.#steadyNow()
     const told: TagNote[] = []
     if ('by' in question) void this.#learnOrWarn(this.#others().filter(member => member.peerId.toString() === question.by))
     if ('tell' in question) this.#note(question.tell)
     else for (const [tag, { expired, stale, until, noted }] of this.#tags) if (noted >= question.since) told.push([tag, expired, stale, until === Infinity ? null : until])
     return { by: this.#cache.peerId.toString(), now, told, forgotten: this.#forgotten }
+  }
+
+  /** The time, which never goes back: a member that asks for all notes since its last question would miss those made after the system's clock was set back. */
+  #steadyNow (): number {
+    this.#latestNow = Math.max(this.#latestNow, Date.now())
+    return this.#latestNow
   }
 
   #others (): Member[] {

@@ -349,6 +349,15 @@ describe('groupcache/next', () => {
       expect(await use.get('frozen')).to.equal(undefined)
     })
 
+    it('hears of it though the clock of the other one was set back since it was last asked', async () => {
+      await sites[1].revalidations.learn()
+      const { now } = Date
+      Date.now = () => now() - 60_000
+      await revalidateUntold('missed').finally(() => { Date.now = now })
+      await sites[1].revalidations.learn()
+      expect(sites[1].revalidations.isExpired(['missed'], 1)).to.equal(true)
+    })
+
     it('hears of it when the other one takes it for a member again', async () => {
       await revalidateUntold('missed')
       const [first] = own.nodes
