@@ -84,6 +84,7 @@ function apart (metrics: Metrics, isOurs: (protocol: string) => boolean): Metric
 /** Reports the traffic of all open connections and streams once a second. Its timer stops when none is left. */
 class Meters {
   readonly #tellers = new Set<() => void>()
+  #isTicking = false
 
   add (what: Pick<EventTarget, 'addEventListener'>, standIn: StandIn, traffic: () => Readonly<Traffic>): void {
     const tell = (): void => { standIn.tell(traffic()) }
@@ -92,13 +93,15 @@ class Meters {
       tell()
       this.#tellers.delete(tell)
     })
-    if (this.#tellers.size === 1) this.#next()
+    if (!this.#isTicking) this.#next()
   }
 
   #next (): void {
+    this.#isTicking = this.#tellers.size > 0
+    if (!this.#isTicking) return
     systemClock.setTimeout(() => {
       for (const tell of this.#tellers) tell()
-      if (this.#tellers.size > 0) this.#next()
+      this.#next()
     }, TOLD_EVERY)
   }
 }
