@@ -19,6 +19,9 @@ const RETRY_PAUSE = 200
 /** Milliseconds between the background attempts to catch up with a member that could not be asked. */
 const CATCH_UP_PAUSE = 500
 
+/** Milliseconds: a question about this long a time asks for all that a peer remembers. */
+const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
+
 export interface CatchUpInit {
   network: Pick<Others, 'peer' | 'endLeases'>
   groups: ReadonlyMap<string, Forgetful>
@@ -93,7 +96,8 @@ export class CatchUp {
     const underWay = this.#underWay.get(id)
     if (underWay !== undefined) return underWay
     this.#told.delete(id)
-    const work = this.after(id, this.#init.clock.now() - this.#knownUntil(id)).then(() => { this.#told.add(id) }).finally(() => { this.#underWay.delete(id) })
+    const asked = this.#isLateCompanion(id) ? this.#withLateCompanion(id) : this.after(id, this.#init.clock.now() - this.#knownUntil(id))
+    const work = asked.then(() => { this.#told.add(id) }).finally(() => { this.#underWay.delete(id) })
     this.#underWay.set(id, work)
     return work
   }
@@ -123,17 +127,38 @@ export class CatchUp {
   #knownUntil (id: string): number {
     const now = this.#init.clock.now()
     const contactAt = this.#init.network.peer(id).lastContact ?? -Infinity
-    const at = contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - (REMOVALS_KEPT_FOR - MISSED_MARGIN)
+    const at = contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - ALL_REMEMBERED
     return Math.max(at, this.#droppedAt)
   }
 
   /**
    * Whether a peer belongs to the cluster that this node joined, and so has told its removals to the members whose values this node takes over. Any other peer is asked for
-   * all that it remembers: 1. A and B are apart; 2. B removes a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B, perhaps a second later.
+   * all that it remembers: 1. A and B are apart; 2. B removes a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B.
    */
   #isCompanion (id: string, now: number): boolean {
-    if (this.#knownAtTakeOver?.has(id) === false) return false
     return now < (this.#firstMetAt ?? now) + COMPANY || this.#companions.has(id)
+  }
+
+  /** Whether this node meets a companion for the first time, and had taken over values before anybody named it. That peer may be B, a second after a partition. */
+  #isLateCompanion (id: string): boolean {
+    if (this.#knownAtTakeOver?.has(id) !== false || this.#droppedAt > this.#startedAt) return false
+    return (this.#init.network.peer(id).lastContact ?? -Infinity) < this.#startedAt && this.#isCompanion(id, this.#init.clock.now())
+  }
+
+  /**
+   * Asks for all that the peer remembers. If that is too little, this node drops its values and goes on as if it had just met the cluster: 1. two new processes find each
+   * other first, and pass a value; 2. they meet members whose logs are full; 3. after {@link dropAll} they would refuse the values that those members hand over.
+   */
+  async #withLateCompanion (id: string): Promise<void> {
+    const { clock, learn } = this.#init
+    const missed = await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)
+    if (missed !== 'all') {
+      learn(missed, id)
+      return
+    }
+    this.#dropValues()
+    this.#knownAtTakeOver = undefined
+    await this.after(id, clock.now() - this.#startedAt)
   }
 
   /**
@@ -159,10 +184,8 @@ export class CatchUp {
 
   /** Catches up with a peer on the last `elapsed` milliseconds. Rejects when the peer does not answer. */
   async after (id: string, elapsed: number, timeout = CATCH_UP_TIMEOUT): Promise<void> {
-    const { clock, network } = this.#init
-    const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => {
-      throw new PeerUnreachableError(id, `it did not say within ${Math.round(timeout)} ms what was missed`)
-    })
+    const { clock } = this.#init
+    const missed = await this.#ask(id, elapsed, timeout)
     if (missed === 'all') {
       // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was told of every removal since
       if (Math.max(elapsed, clock.now() - this.#droppedAt) < MAX_STANDSTILL) return
@@ -174,13 +197,24 @@ export class CatchUp {
     this.#init.learn(missed, id)
   }
 
-  /** Drops all values, because nobody can tell this node what it missed. */
+  #ask (id: string, elapsed: number, timeout: number): Promise<readonly Announced[] | 'all'> {
+    const { clock, network } = this.#init
+    return within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => {
+      throw new PeerUnreachableError(id, `it did not say within ${Math.round(timeout)} ms what was missed`)
+    })
+  }
+
+  /** Drops all values, and takes over none for a while, because nobody can tell this node what it missed. */
   dropAll (): void {
-    const { groups, network, recent, clock, log } = this.#init
+    this.#init.recent.lose(this.#init.clock.now())
+    this.#dropValues()
+  }
+
+  #dropValues (): void {
+    const { groups, network, log } = this.#init
     log('dropping everything: too much was missed')
     this.#drops++
     for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
-    recent.lose(clock.now())
     // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }

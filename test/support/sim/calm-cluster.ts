@@ -1,5 +1,6 @@
 // A few simulated nodes on a network without faults of its own: a spec adds those that it is about.
 
+import { MAX_LOGGED_REMOVALS } from '../../../src/constants.js'
 import { TIMINGS } from '../../../src/membership/detector.js'
 import { seeded } from '../seeds.js'
 import { IDS as MORE_IDS } from './ids.js'
@@ -75,4 +76,9 @@ export class CalmCluster {
     for (const [from, to] of ways) this.#network.cut(from, to)
     return () => { for (const [from, to] of ways) this.#network.heal(from, to) }
   }
+}
+
+/** Removes more keys than a log of removals holds. */
+export async function overflowLog (cluster: CalmCluster, remover: SimNode): Promise<void> {
+  await cluster.done(remover.group.removeMany(Array.from({ length: MAX_LOGGED_REMOVALS + 1 }, (_, i) => `absent ${i}`)))
 }

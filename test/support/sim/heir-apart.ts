@@ -1,6 +1,7 @@
 // A process starts during a partition and takes over the values of one side. Seconds later it meets the other side, which had removed them.
 
 import { CalmCluster, KEYS, SETTLED } from './calm-cluster.js'
+import type { SimNode } from './sim-node.js'
 
 /** Milliseconds between the removal and the start of the heir: more than it would ask a companion for. */
 const LONG_BEFORE = 30_000
@@ -9,8 +10,8 @@ const MEETING = 2_000
 /** Milliseconds in which members that were apart find each other again. */
 const REUNION = 120_000
 
-/** @returns gets that are answered with a removed value, long after both sides have met */
-export async function oldAtHeir (): Promise<number> {
+/** @param then - what the remover does after its removal @returns gets that are answered with a removed value, long after both sides have met */
+export async function oldAtHeir (then?: (story: CalmCluster, remover: SimNode) => Promise<void>): Promise<number> {
   const story = new CalmCluster(1)
   const [remover, holder, heir] = story.nodes
   story.cut([remover], [holder])
@@ -20,6 +21,7 @@ export async function oldAtHeir (): Promise<number> {
   await story.done(holder.group.getMany(KEYS))
   for (const key of KEYS) story.origin.update(key)
   await story.done(remover.group.removeMany(KEYS))
+  await then?.(story, remover)
   await story.run(LONG_BEFORE)
   story.start(heir)
   await story.run(MEETING)
