@@ -12,7 +12,7 @@ import { pause, untilNextRound } from '../clock.js'
 import { CONNECT_PAUSE, MAX_ASKED } from '../constants.js'
 import { ConnectionLostError, GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
-import { NUMBERED_CLAIM, SETTLE } from '../wire/messages.js'
+import { NUMBERED_CLAIM, PING, SETTLE } from '../wire/messages.js'
 import { oldAt } from './other-loaders.js'
 import { NotMadeError, joinable } from './own-loads.js'
 import type { GroupMemory } from '../cache/group-memory.js'
@@ -211,8 +211,12 @@ export class Claims<V> {
     // the owner ends the claims of a member that it has lost
     for (let tries = 1; tries <= GIVE_BACK_TRIES && peers.isOpen && peers.members.includes(owner); tries++) {
       try {
-        const id = await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number })
-        if (id !== 0) await this.end({ owner, id })
+        const peer = peers.network.peer(owner)
+        await peer.call(PING, undefined)
+        // an earlier release does not know the claim by its number, and would give this member a second one
+        if (peer.understands(NUMBERED_CLAIM) !== true) return
+        const id = await peer.call(NUMBERED_CLAIM, { group: name, key, number })
+        if (id !== 0) await peer.call(SETTLE, { group: name, id, made: undefined })
         return
       } catch (err) {
         log('a claim whose answer was lost could not be given back - %e', err)

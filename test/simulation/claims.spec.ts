@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { ConnectionLostError } from '../../src/errors.js'
 import { Claims } from '../../src/group/claims.js'
-import { patch } from '../support/patch.js'
+import { all, patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { Claim } from '../../src/index.js'
 import type { Versioned } from '../support/sim/origin.js'
@@ -68,6 +68,35 @@ describe('a claim that waits for another one, in virtual time', () => {
       }
     })
   }
+
+  it('is given soon, though the requests for that other one were lost, and so is the message that gives it back', async () => {
+    const cluster = new CalmCluster(SEED, {}, 'callers')
+    const [owner, first, second] = cluster.nodes
+    cluster.start(owner, first, second)
+    await cluster.run(WARM_UP)
+    const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
+    const lost = { requests: 0, ends: 0 }
+    const isLost = (what: keyof typeof lost, holder: string): boolean => {
+      if (holder !== first.id || lost[what] === 2) return false
+      lost[what]++
+      owner.core.network.peer(holder).endStreams(new ConnectionLostError('the cable was cut'))
+      return true
+    }
+    const restore = all(
+      patch(Claims<unknown>, 'grant', grant => async function (this: Claims<unknown>, key, holder, stream, number) { return isLost('requests', holder) ? 0 : await grant.call(this, key, holder, stream, number) }),
+      patch(Claims<unknown>, 'settle', settle => function (this: Claims<unknown>, id, holder, made) { return !isLost('ends', holder) && settle.call(this, id, holder, made) })
+    )
+    try {
+      (await cluster.done(claimed(first, key))).release()
+      await cluster.run(WARM_UP, () => lost.ends === 2)
+      const lostAt = cluster.now
+      await cluster.done(claimed(second, key))
+      expect(lost).to.deep.equal({ requests: 2, ends: 2 })
+      expect(cluster.now - lostAt).to.be.at.most(4 * MOMENT)
+    } finally {
+      restore()
+    }
+  })
 
   it('is given by the new owner of the key, to one at a time', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
