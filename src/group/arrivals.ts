@@ -19,6 +19,8 @@ export class Arrivals {
   readonly #expected = new Map<string, Question>()
   /** Maps a former owner to the question that still accepts keys. That question is sent at the end of this tick. */
   readonly #open = new Map<string, Question>()
+  /** The questions that are not answered yet. Removals must reach them, also when no get waits for them any more. */
+  readonly #pending = new Set<Question>()
 
   constructor (init: ArrivalsInit) {
     this.#init = init
@@ -54,6 +56,7 @@ export class Arrivals {
     if (question?.hasRoomFor(key) !== true) {
       const next: Question = question = new Question(() => this.#ask(owner, next))
       this.#open.set(owner, question)
+      this.#pending.add(question)
     }
     question.add(key)
     return question
@@ -72,6 +75,7 @@ export class Arrivals {
     }
     await Promise.all(Array.from(others, ([other, keys]) => this.#askFor(keys, other, question)))
     for (const key of question.keys) if (this.#expected.get(key) === question) this.#expected.delete(key)
+    this.#pending.delete(question)
   }
 
   /** @returns the keys whose values did not come */
@@ -92,22 +96,28 @@ export class Arrivals {
   // ---- removals, as in Flights: a removed value is not kept, and later gets do not wait for it ----
 
   detach (key: string): void {
-    this.#expected.get(key)?.removed.add(key)
+    for (const question of this.#pending) if (question.keys.has(key)) question.removed.add(key)
     this.#expected.delete(key)
   }
 
   detachTagged (tag: string): void {
-    for (const question of new Set(this.#expected.values())) question.removedTags.add(tag)
+    for (const question of this.#pending) question.removedTags.add(tag)
     this.#expected.clear()
   }
 
   detachAll (): void {
-    for (const key of [...this.#expected.keys()]) this.detach(key)
+    this.onRingChange(() => false)
   }
 
   /** Detaches the keys that went to another member, which may remove them. @param isOwner - whether this member owns a key now */
   onRingChange (isOwner: (key: string) => boolean): void {
-    for (const key of [...this.#expected.keys()]) if (!isOwner(key)) this.detach(key)
+    for (const { keys, removed } of this.#pending) {
+      for (const key of keys) {
+        if (isOwner(key)) continue
+        removed.add(key)
+        this.#expected.delete(key)
+      }
+    }
   }
 }
 
