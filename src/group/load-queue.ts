@@ -37,6 +37,7 @@ export class LoadQueue<T> {
   /** Changes how many loads may run at a time. */
   setLimit (limit: number): void {
     this.#limit = this.#pace.limit = limit
+    this.#next()
   }
 
   /**
@@ -125,13 +126,14 @@ export class LoadQueue<T> {
     }
   }
 
-  /** Gives the place of a load that has ended to the next load. */
+  /** Gives the free places to the loads that have waited longest. */
   #next (): void {
-    if (this.#waiting.size === 0) return
-    const [key, waiting] = this.#waiting.entries().next().value as [string, Queued<T>]
-    this.#takeOut(key)
-    this.#running++
-    waiting.begin(this.#work(waiting.work, waiting.cancellation))
+    while (this.#waiting.size > 0 && this.#running < this.#limit) {
+      const [key, waiting] = this.#waiting.entries().next().value as [string, Queued<T>]
+      this.#takeOut(key)
+      this.#running++
+      waiting.begin(this.#work(waiting.work, waiting.cancellation))
+    }
   }
 
   #takeOut (key: string): Queued<T> | undefined {

@@ -180,9 +180,10 @@ export class LocalLoader<V> {
 
   #startGathering (key: string): Gathering {
     const gathering = this.#gathering = new Gathering()
+    const { loadMany } = this.#init.settings
     const call = outsideButTraced((callers: Abortable) => {
       this.#close(gathering)
-      return this.#traced(callers => this.#callMany(gathering, callers), { group: this.#init.group, key, keys: [...gathering.wanted.keys()] })(callers)
+      return this.#traced(callers => this.#callMany(gathering, callers, loadMany), { group: this.#init.group, key, keys: [...gathering.wanted.keys()] })(callers)
     })
     this.#gathered(gathering).then(() => gathering.wanted.size === 0 ? undefined : this.#calls.run(`${++this.#gatherings}`, gathering.callers, call)).catch((err: unknown) => {
       this.#close(gathering)
@@ -224,8 +225,9 @@ export class LocalLoader<V> {
     if (this.#gathering === gathering) this.#gathering = undefined
   }
 
-  async #callMany ({ wanted }: Gathering, callers: Abortable): Promise<void> {
-    const { loadMany } = this.#init.settings
+  /** @param gatheredFor - the `loadMany` that the group had when the first key came. It is called if the group was replaced by one without */
+  async #callMany ({ wanted }: Gathering, callers: Abortable, gatheredFor: GroupSettings<V>['loadMany']): Promise<void> {
+    const { loadMany = gatheredFor } = this.#init.settings
     const keys = [...wanted.keys()]
     // all callers have left in the meantime
     if (keys.length === 0) return

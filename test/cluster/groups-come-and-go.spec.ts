@@ -24,6 +24,42 @@ describe('groups of a process', () => {
     expect(() => cache.group('users', { ttl: 1_000 })).to.throw(DuplicateGroupError)
   })
 
+  it('answer a get that waits for `loadMany` when that is replaced by `load`', async () => {
+    await using cluster = await createTestCluster(1)
+    const [cache] = cluster.nodes as [StandaloneGroupcache]
+    const { promise: open, resolve } = Promise.withResolvers<void>()
+    let calls = 0
+    const group = cache.group<string>('users', { maxConcurrentLoads: 1, maxBatch: 1, loadMany: async keys => { calls++; await open; return keys } })
+    const gets = Promise.all([group.get('running'), group.get('waiting')])
+    await until(() => calls === 1)
+    cache.group<string>('users', { replace: true, load: async key => key })
+    resolve()
+    expect(await gets).to.deep.equal(['running', 'waiting'])
+  })
+
+  for (const [before, after] of [[4, 1], [1, 4]] as const) {
+    it(`run the loads that wait ${after} at a time when \`maxConcurrentLoads\` was ${before}, and is replaced`, async () => {
+      await using cluster = await createTestCluster(1)
+      const [cache] = cluster.nodes as [StandaloneGroupcache]
+      const { promise: open, resolve } = Promise.withResolvers<void>()
+      /** How many loads ran when each began. */
+      const beside: number[] = []
+      let running = 0
+      const load = async (key: string): Promise<string> => {
+        beside.push(++running)
+        await open
+        running--
+        return key
+      }
+      const gets = cache.group('users', { maxConcurrentLoads: before, load }).getMany([...'abcdefgh'])
+      await until(() => running === before)
+      cache.group('users', { replace: true, maxConcurrentLoads: after, load })
+      resolve()
+      await gets
+      expect(Math.max(...beside.slice(before))).to.equal(after)
+    })
+  }
+
   it('may be closed, and created anew', async () => {
     await using cluster = await createTestCluster(2)
     const groups = cluster.group('g', index => ({ load: async () => `by ${index}` }))
