@@ -373,7 +373,8 @@ function selectionIn (selection: Record<string, string> | string | undefined): F
 /** An origin that follows `X-Forwarded-Host` redirects to this door's host, but with its own paths. Makes such a redirect relative, so that {@link OriginUrls.redirected} maps the path. */
 function leadHome ({ headers }: Head, { host, 'x-forwarded-host': others }: Fields): void {
   const target = typeof headers.location === 'string' && URL.canParse(headers.location) ? new URL(headers.location) : undefined
-  if (others === undefined && target !== undefined && target.host === host) headers.location = `${target.pathname}${target.search}${target.hash}`
+  // without the dot, a path that begins with two slashes would name another host
+  if (others === undefined && target !== undefined && target.host === host) headers.location = `${target.pathname.replace(/^\/\//, '/.//')}${target.search}${target.hash}`
 }
 
 function ageIn ({ headers }: OriginAnswer): string | undefined {

@@ -73,9 +73,10 @@ export class OriginUrls {
     const target = new URL(location, base)
     const [before = '', after = ''] = this.#template.replaceAll('{group}', encodeURIComponent(this.#group)).split(/\{\+?key\}/)
     const start = new URL(before).href
-    if (!target.href.startsWith(start) || !target.href.endsWith(after)) return target.href
-    const hash = target.hash
-    const place = target.href.slice(start.length, target.href.length - after.length - hash.length)
+    const { hash } = target
+    const [url = ''] = target.href.split('#', 1)
+    if (!url.startsWith(start) || !url.endsWith(after)) return target.href
+    const place = url.slice(start.length, url.length - after.length)
     if (!this.hasPaths && /[/?]/.test(place)) return target.href
     const [path = '', ...query] = place.split('?')
     return `/v1/${encodeURIComponent(this.#group)}/${path.replaceAll(RESERVED_TRIPLET, '%25')}${query.length === 0 ? '' : `%3F${query.join('?').replaceAll('%', '%25')}`}${hash}`

@@ -235,6 +235,8 @@ describe('groupcache serve in front of an origin', function () {
   it('lets redirects lead to its own paths also where the origin goes by the host that it was told', async () => {
     pages.set('/moved', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}/new?a=b` }).end())
     expect((await get('moved')).headers.location).to.equal('/v1/default/new%3Fa=b')
+    pages.set('/slashes', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}//a/b` }).end())
+    expect((await get('slashes')).headers.location).to.equal('/v1/default//a/b')
     expect((await get('moved', { 'x-forwarded-host': 'shop.example' })).headers.location).to.equal('http://shop.example/new?a=b')
   })
 

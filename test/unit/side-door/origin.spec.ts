@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Socket, createServer } from 'node:net'
-import { askOrigin } from '../../../src/side-door/origin.js'
+import { OriginUrls, askOrigin } from '../../../src/side-door/origin.js'
 import { patch } from '../../support/patch.js'
 import { rejection } from '../../support/thrown.js'
 import { until } from '../../support/until.js'
@@ -84,5 +84,12 @@ describe('a request to an origin fails', () => {
   it('when the origin goes over to another protocol', async () => {
     const url = await originSaying('HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
     expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message).to.equal('expected an answer of HTTP, and the origin went over to another protocol')
+  })
+})
+
+describe('a redirect of an origin whose URLs have a suffix', () => {
+  it('leads to the side door, with a fragment too', () => {
+    const urls = new OriginUrls('http://origin/{key}.json', 'g')
+    expect(['/b.json', '/b.json#x'].map(location => [urls.redirected(location, 'a'), urls.keyOf(location, 'a')])).to.deep.equal([['/v1/g/b', 'b'], ['/v1/g/b#x', 'b']])
   })
 })
