@@ -156,7 +156,7 @@ export class Succession {
     if (!this.#isFor(from, place.weight)) return false
     await this.#take(place)
     // 1. this node takes the place; 2. it begins to stop, and gives the place up; 3. the timer would put it on the ring again
-    if (this.#state !== 'leaves') this.#look(HANDED_ON)
+    if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#look(HANDED_ON)
     return true
   }
 
