@@ -1,5 +1,6 @@
 // The gets of the honest member: so many a second, as a service makes them, or as many as it can.
 
+import { inspect } from 'node:util'
 import type { Group } from '../../src/index.js'
 
 export interface Speed {
@@ -76,7 +77,7 @@ class Run {
     let wrong: string | undefined
     try {
       const value = await this.#group.get(key)
-      if (value !== `value of ${key}`) wrong = `${key} gave ${value}`
+      if (value !== `value of ${key}`) wrong = `${key}, of ${this.#group.owner(key).name}, gave ${inspect(value, { maxArrayLength: 8, maxStringLength: 80 })}`
     } catch (err) {
       wrong = `${key}: ${String(err)}`
     }
