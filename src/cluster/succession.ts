@@ -155,7 +155,7 @@ export class Succession {
   async succeed (from: string, place: RingPlace): Promise<boolean> {
     if (!this.#isFor(from, place.weight)) return false
     await this.#take(place)
-    // 1. this node takes the place; 2. it begins to stop, and gives the place up; 3. the timer would put it on the ring again
+    // 1. this node takes the place; 2. it begins to stop, or has stopped, and gives the place up; 3. the timer would put it on the ring again
     if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#look(HANDED_ON)
     return true
   }

@@ -1,4 +1,4 @@
-// Whether an array is a plain list: what is no more than that can be written and copied element by element.
+// The codec and the cache may write and copy a plain list element by element.
 
 /** Whether an array has neither holes nor named properties. @param names - its `Object.keys`, which lists named properties after the indexes */
 export function isPlainList (array: readonly unknown[], names: readonly string[] = Object.keys(array)): boolean {

@@ -19,7 +19,7 @@ const RETRY_PAUSE = 200
 /** Milliseconds between the background attempts to catch up with a member that could not be asked. */
 const CATCH_UP_PAUSE = 500
 
-/** Milliseconds: a question about this long a time asks for all that a peer remembers. */
+/** This node asks for the removals of so many milliseconds to get all that a peer remembers. */
 const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
 
 export interface CatchUpInit {

@@ -64,18 +64,21 @@ export class Arrivals {
 
   async #ask (owner: string, question: Question): Promise<void> {
     if (this.#open.get(owner) === question) this.#open.delete(owner)
-    const left = await this.#askFor([...question.keys], owner, question)
-    // another member may have owned the missing keys before the last change of the ring
-    const others = new Map<string, string[]>()
-    for (const key of left) {
-      const other = this.#init.former.of(key).find(id => id !== owner)
-      if (other === undefined) continue
-      question.nowhere.delete(key)
-      others.set(other, [...others.get(other) ?? [], key])
+    try {
+      const left = await this.#askFor([...question.keys], owner, question)
+      // another member may have owned the missing keys before the last change of the ring
+      const others = new Map<string, string[]>()
+      for (const key of left) {
+        const other = this.#init.former.of(key).find(id => id !== owner)
+        if (other === undefined) continue
+        question.nowhere.delete(key)
+        others.set(other, [...others.get(other) ?? [], key])
+      }
+      await Promise.all(Array.from(others, ([other, keys]) => this.#askFor(keys, other, question)))
+    } finally {
+      for (const key of question.keys) if (this.#expected.get(key) === question) this.#expected.delete(key)
+      this.#pending.delete(question)
     }
-    await Promise.all(Array.from(others, ([other, keys]) => this.#askFor(keys, other, question)))
-    for (const key of question.keys) if (this.#expected.get(key) === question) this.#expected.delete(key)
-    this.#pending.delete(question)
   }
 
   /** @returns the keys whose values did not come */

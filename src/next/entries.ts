@@ -289,6 +289,7 @@ export class Revalidations {
   readonly #lent = new LRUCache<string, { readonly since: number, readonly madeAt: number }>({ max: MAX_LENT, ttl: LENT })
   /** For each member, the time on its clock at its last answer. */
   readonly #asked = new Map<string, number>()
+  /** The last result of `#steadyNow`. */
   #latestNow = 0
   /** Revalidations that have just begun: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()

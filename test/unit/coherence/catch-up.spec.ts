@@ -90,6 +90,19 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up before 100', 'catch-up c 100', `catch-up after ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
   })
 
+  it('drops its values where that peer remembers too little, and then asks it for the time since its own start', async () => {
+    const { clock, network, catchUp } = start()
+    const answers = ['all' as const]
+    network.onCatchUp = async () => answers.pop() ?? []
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(100)
+    catchUp.onTakeOver()
+    for (const id of ['late', 'later']) await catchUp.with(id)
+    expect(network.done.filter(line => line.startsWith('catch-up'))).to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
+    expect(catchUp.drops).to.equal(1)
+  })
+
   it('asks for all the time without contact although it has dropped everything meanwhile: what it took over since may be older', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)

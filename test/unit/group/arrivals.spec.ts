@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { Arrivals } from '../../../src/group/arrivals.js'
+import { rejection } from '../../support/thrown.js'
 import type { FoundHere } from '../../../src/group/former-owners.js'
 
 /** Asks a former owner for a value with the tag 'own', and runs `meanwhile` before the answer comes. @returns the keys that are stored */
@@ -33,4 +34,16 @@ describe('a value that is on its way from a former owner while another tag is re
       })).to.deep.equal([])
     })
   }
+})
+
+describe('a value from a former owner that could not be stored', () => {
+  it('leaves no key waiting for its question', async () => {
+    let asked = 0
+    const content = { bytes: new Uint8Array(), ttl: Infinity, tags: [] }
+    const fetchMany = async (): Promise<FoundHere> => ({ values: new Map(asked++ === 0 ? [['a', content], ['b', content]] : []), nowhere: new Set() })
+    const arrivals = new Arrivals({ former: { of: () => ['b'], whenKnown: () => undefined, fetchMany }, isWanted: () => true, store: () => { throw new RangeError('no memory') } })
+    expect((await rejection(arrivals.expect(['a', 'b']) as Promise<unknown>)).message).to.equal('no memory')
+    await arrivals.expect(['b'])
+    expect(asked).to.equal(2)
+  })
 })
