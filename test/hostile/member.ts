@@ -36,10 +36,17 @@ const calls = {
   },
   members: () => started().node.members.map(({ name }) => name).sort(),
   isMember: (id: string) => started().node.members.some(({ peerId }) => peerId.toString() === id),
-  /** Gets of keys of the member `name` from now on. */
+  /**
+   * Gets of keys of the member `name` from now on, and only of those for which this member is next in line. If `name` stalls, as on a busy machine, the next in line
+   * answers in its place, and an attacker is a member like any other.
+   */
   aim (name: string): void {
+    const { group } = started()
     keys = []
-    for (let i = 0; keys.length < KEYS; i++) if (started().group.owner(`key-${i}`).name === name) keys.push(`key-${i}`)
+    for (let i = 0; keys.length < KEYS; i++) {
+      const key = `key-${i}`
+      if (group.owner(key).name === name && group.successor(key)?.self === true) keys.push(key)
+    }
   },
   /** @param rate - gets a second; none = as many as it can, which comes as null over IPC */
   measure: (ms: number, rate?: number | null): Promise<Speed> => getFor(ms, started().group, keys, rate ?? undefined),
