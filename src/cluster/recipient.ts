@@ -193,10 +193,14 @@ export class Recipient {
     this.#underWay++
     if (copies.bond !== 0) this.#bond++
     try {
-      const answer = await network.peer(this.id).call(message, copies, { timeout: LEASE })
+      let answer
+      try {
+        answer = await network.peer(this.id).call(message, copies, { timeout: LEASE })
+      } finally {
+        this.#underWay--
+      }
       if (answer.bond === 0) throw new Error('it has no contact with this node')
       this.isSilent = false
-      this.#underWay--
       // the frames under way have the wrong number if this one was not kept
       if (this.#underWay === 0) this.#bond = answer.bond
       else if (!answer.isKept) this.#bond = 0
@@ -209,7 +213,6 @@ export class Recipient {
       const isWanted = (): boolean => this.isHeir || this.#awaited.length > 0 || (isOwner ? this.pace === 0 : this.#gifts.size > 0)
       for (let left = isOwner ? copies.values.length * this.pace : bytes / COPIED_BYTES_PER_MS; left > 0 && !isWanted(); left -= LONGEST_PAUSE) await pause(clock, Math.min(left, LONGEST_PAUSE))
     } catch (err) {
-      this.#underWay--
       this.#bond = 0
       takeBack()
       if (isOwner && err instanceof UnsupportedProtocolError) {
