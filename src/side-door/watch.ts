@@ -130,6 +130,8 @@ interface MemberReport {
 /** The state that the watch keeps for each member that it asks. */
 interface Seen {
   figures?: Figures
+  /** The keys that `figures.held` tells of, in its order. A late member was asked for other keys than the rest. */
+  keys?: readonly KeyLook[]
   before?: Figures
   answeredAt: number
   isAsked: boolean
@@ -256,6 +258,7 @@ export class Watch {
         seen.newsAskedAt = askedAt
       }
       seen.figures = figures
+      seen.keys = keys
       seen.answeredAt = now
       const { delay, cpu, members } = figures.process
       seen.answers.push({ took: now - askedAt, delay, computed: cpu - (before?.process.cpu ?? 0), sees: members })
@@ -282,7 +285,7 @@ export class Watch {
     const happened = happenings([...seen.values()].flatMap(({ news }) => news ?? []), present)
     const members = this.#members(seen, now, happened)
     const groups = groupsOf([...told.values()], this.#look?.whole.groups)
-    this.#hottest = this.#hottestOf([...told.values()].map(({ figures }) => figures))
+    this.#hottest = this.#hottestOf([...told.values()])
     // slow gets say nothing about the cluster while a member comes, goes or stands still, or if they ran in a member that has just started
     const isDisturbed = [...seen.values()].some(({ answers }) => answers.some(({ delay }) => delay > SECOND)) || happened.marks.some(mark => at - mark.at < DISTURBED_FOR) || members.some(({ findings }) => findings.some(({ manual }) => manual === 'a-member-does-not-answer'))
     const settled = isDisturbed ? [] : [...told.values()].flatMap(({ figures }) => figures.process.uptime < NEW_FOR ? [] : figures)
@@ -341,10 +344,9 @@ export class Watch {
     })
   }
 
-  #hottestOf (told: readonly Figures[]): KeyLook[] {
-    const asked = this.#hottest.filter(({ key }) => key.length <= MAX_SHOWN)
+  #hottestOf (told: ReadonlyArray<Seen & { figures: Figures }>): KeyLook[] {
     const rates = new Map<string, { group: string, key: string, rate: number }>()
-    for (const { hottest } of told) {
+    for (const { figures: { hottest } } of told) {
       for (const { group, key, rate } of hottest) {
         const id = `${group}\0${key}`
         const known = rates.get(id)
@@ -354,10 +356,10 @@ export class Watch {
     }
     const top = [...rates.values()].sort((a, b) => b.rate - a.rate).slice(0, MAX_HOTTEST)
     return top.map(({ group, key, rate }) => {
-      const place = asked.findIndex(known => known.group === group && known.key === key)
-      const held = place === -1 ? [] : told.flatMap(({ held }) => held[place] ?? [])
+      const answers = told.flatMap(({ keys = [], figures }) => keys.flatMap((asked, place) => asked.group === group && asked.key === key ? [figures.held[place]] : []))
+      const held = answers.flatMap(answer => answer ?? [])
       const owner = key.length > MAX_SHOWN ? undefined : this.#ownerOf(group, key)
-      return { group, key, rate, owner: owner ?? null, bytes: held[0]?.bytes ?? null, copies: place === -1 ? null : held.filter(isCopy).length }
+      return { group, key, rate, owner: owner ?? null, bytes: held[0]?.bytes ?? null, copies: answers.length === 0 ? null : held.filter(isCopy).length }
     })
   }
 

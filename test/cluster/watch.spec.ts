@@ -74,6 +74,33 @@ describe('a side door that somebody looks through', () => {
     await until(isQuiet)
   })
 
+  it('shows each hot key with its own size when their order changes, and a member is late', async () => {
+    const [node] = await testNodes(1)
+    const group = node!.group<string>('users', { load: key => key })
+    await group.setMany([['small', 'x'], ['large', 'x'.repeat(10_000)]])
+    const { url } = await openAt(node!, { groups: { users: group } })
+    const asker = node as unknown as GroupcacheService
+    const ask = asker.figuresOf.bind(asker)
+    let order = ['small', 'large']
+    let late: PromiseWithResolvers<void> | undefined
+    asker.figuresOf = async (id, question) => {
+      await late?.promise
+      // the first answer with sizes changes the order, and is the last one in time
+      if (question.keys.length > 0) [order, late] = [['large', 'small'], Promise.withResolvers()]
+      return { ...await ask(id, question), hottest: order.map((key, i) => ({ group: 'users', key, rate: 2 - i })) }
+    }
+    const watched = events(`${url}/v1/cluster`)
+    const next = async (): Promise<Look['whole']['hottest']> => (await watched.next('look') as Look).whole.hottest
+    let hottest = await next()
+    while (hottest[0]?.key !== 'large') hottest = await next()
+    // the answer counts for two seconds
+    for (; hottest.length > 0; hottest = await next()) {
+      expect(hottest.map(({ key, bytes }) => [key, (bytes ?? 0) > 10_000])).to.deep.equal([['large', true], ['small', false]])
+    }
+    watched.end()
+    late?.resolve()
+  })
+
   it('begins anew for who looks next when it could not go on', async () => {
     const [node] = await testNodes(1)
     const { url } = await openAt(node!, {})
