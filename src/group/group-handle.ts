@@ -176,7 +176,8 @@ export class GroupHandle<V> implements Group<V> {
     const { peers } = this.#init
     /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
     const strays = new Set<string>()
-    for (const id of peers.members) {
+    const { members } = peers
+    for (const id of members) {
       for (let from = 0; ;) {
         // the caller's loop may never wait for anything either, so yield to the event loop between pages
         if (from > 0) await new Promise<void>(nextRound)
@@ -189,7 +190,8 @@ export class GroupHandle<V> implements Group<V> {
         if (from === 0) break
       }
     }
-    for (const key of strays) if (!peers.members.includes(peers.owner(key) ?? '')) yield key
+    // an owner that has joined meanwhile was not asked
+    for (const key of strays) if (!members.includes(peers.owner(key) ?? '')) yield key
   }
 
   /** Asks a member for a page of its keys. A member that lacks the group, speaks protocol 1.0, or has left, lists none. */

@@ -268,7 +268,7 @@ export interface Group<V, Absent = never> {
   getEntry (key: string, options?: GetOptions): Promise<{ readonly value: V | Absent, readonly age: number, readonly ttl: number | undefined }>
   /** Whether the cluster has a fresh value for a key. Never runs a loader, and usually does not transfer the value. @throws what `get` throws */
   has (key: string): Promise<boolean>
-  /** The keys of all fresh values that their owners have in memory. A key that is stored during the iteration may be missing, or appear twice. */
+  /** The keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner, during the iteration may be missing, or appear twice. */
   keys (options?: { prefix?: string | undefined }): AsyncIterable<string>
   /** The value if this process has it in memory, else undefined. Asks nobody. @throws CodecError when it cannot be decoded */
   peek (key: string): V | undefined

@@ -127,6 +127,24 @@ describe('groups of a process', () => {
     expect(await list('odd 4999')).to.deep.equal(['odd 4999'])
   })
 
+  it('tell all keys that a member has listed, although another joins while the caller goes through them', async () => {
+    await using cluster = await createTestCluster(1)
+    const [group] = cluster.group('listed', { load: async key => key })
+    const keys = Array.from({ length: 100 }, (_, i) => `${i}`)
+    await until(async () => {
+      // a process that stood still keeps nothing of what it was loading
+      await group?.getMany(keys)
+      return group?.stats().items === keys.length
+    })
+    const found: string[] = []
+    for await (const key of group?.keys() ?? []) {
+      if (found.push(key) > 1) continue
+      await cluster.add()
+      await until(() => keys.some(key => group?.owner(key).self === false), { what: 'the new member owns keys' })
+    }
+    expect(found).to.have.members(keys)
+  })
+
   it('tell their keys with pauses in which others have their turn', async () => {
     await using cluster = await createTestCluster(1)
     const [group] = cluster.group('listed', { load: async key => key })
