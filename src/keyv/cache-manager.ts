@@ -3,6 +3,8 @@
 /** The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs that once for all callers. A plain look-up has another stack. */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
+/** The functions that wait for a store's `set` when `wrap()` stores its value: Keyv, three frames of cache-manager's `set`, `wrap()`, and RUNS_ONCE. */
+const WRAP_SETS = ['set', null, 'all', 'set', null, RUNS_ONCE]
 /** Matches the expiry time, which Keyv puts last in a serialised value. */
 const END = /(?<="expires":)\d+(?=\}$)/
 const MAX_END_LENGTH = 40
@@ -15,15 +17,30 @@ const LONGER = 10
  * @returns false as well if a bundler has renamed the functions
  */
 export function isForWrap (get: (key: string) => unknown): boolean {
+  return callersOf(get, FRAMES)[FRAMES - 1] === RUNS_ONCE
+}
+
+/**
+ * Whether the current `set` may come from `wrap()`. Any may where the runtime does not tell who waits for Keyv, or with `nonBlocking`, where nobody waits for `Promise.all`.
+ *
+ * @param set - as `get` of {@link isForWrap}
+ */
+export function mayBeFromWrap (set: (key: string, value: unknown) => unknown): boolean {
+  const callers = callersOf(set, WRAP_SETS.length)
+  return callers.length <= 1 || ((callers.length === WRAP_SETS.length || callers.at(-1) === 'all') && callers.every((name, i) => name === WRAP_SETS[i]))
+}
+
+/** The names of the functions that have called a running method, or wait for it, the nearest first. */
+function callersOf (method: (...args: never[]) => unknown, count: number): Array<string | null> {
   const { stackTraceLimit } = Error
   const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace')?.value as unknown
   const place: { stack?: unknown } = {}
-  Error.stackTraceLimit = FRAMES
-  // ask only for the name: with source maps, formatting a stack trace is slow
-  Error.prepareStackTrace = (_place, callers) => callers[FRAMES - 1]?.getFunctionName()
+  Error.stackTraceLimit = count
+  // ask only for the names: with source maps, formatting a stack trace is slow
+  Error.prepareStackTrace = (_place, callers) => callers.map(caller => caller.getFunctionName())
   try {
-    Error.captureStackTrace(place, get)
-    return place.stack === RUNS_ONCE
+    Error.captureStackTrace(place, method)
+    return Array.isArray(place.stack) ? place.stack as Array<string | null> : []
   } finally {
     Object.assign(Error, { stackTraceLimit, prepareStackTrace: prepare })
   }

@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show, warningOf } from '../errors.js'
 import { ofProcess } from '../tables/of-process.js'
-import { isForWrap, withMoreTime } from './cache-manager.js'
+import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
 import type { Claim, Group, GroupOptions } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
@@ -211,7 +211,10 @@ export class KeyvGroupcache extends EventEmitter {
   /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
   async set (key: string, value: unknown, end?: number): Promise<boolean> {
     const id = this.#id(key)
-    const making = this.#take(id)
+    // another caller leaves cache-manager its claim: this value is kept even after a removal, and ends the claim, so that the value of `wrap()` is not
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+    const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
+    const making = isOther ? undefined : this.#take(id)
     const since = making?.since ?? this.#late.get(id)
     const ttl = end === undefined || end < EARLIEST_DATE ? end : Math.max(0, end - Date.now())
     const options = { tags: tagsOf(this.#namespaceOf(key)), ...(ttl === undefined ? {} : { ttl }) }

@@ -143,6 +143,36 @@ describe('groupcache/keyv', () => {
     expect(await a.get('k')).to.equal('new')
   })
 
+  it('does not keep it with nonBlocking either', async () => {
+    const cache = createCache({ stores: [new Keyv5({ store: store(0), namespace: 'not blocking' })], nonBlocking: true })
+    const other = new Keyv5({ store: store(1), namespace: 'not blocking' })
+    const stored = new Promise<void>(resolve => { cache.on('set', event => { if ('store' in event) resolve() }) })
+    await cache.wrap('k', async () => await other.delete('k'))
+    await stored
+    expect(await other.get('k')).to.equal(undefined)
+  })
+
+  it('keeps what is set while cache-manager makes a value, also after a removal, and not what that has made', async () => {
+    const keyv = new Keyv5({ store: store(0), namespace: 'overtaken' })
+    const [a, b] = [createCache({ stores: [keyv] }), createCache({ stores: [new Keyv5({ store: store(1), namespace: 'overtaken' })] })]
+    for (const remove of [() => a.del('k'), () => b.del('k'), async () => {}]) {
+      for (const setter of [a, keyv]) {
+        const [begun, made] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
+        const wrapped = a.wrap('k', () => {
+          begun.resolve()
+          return made.promise
+        })
+        await begun.promise
+        await remove()
+        await setter.set('k', 'new')
+        const meanwhile = await b.get('k')
+        made.resolve('old')
+        expect([meanwhile, await wrapped, await b.get('k')]).to.deep.equal(['new', 'old', 'new'])
+        await a.del('k')
+      }
+    }
+  })
+
   it('keeps nobody waiting for what another process has only looked up', async () => {
     for (const Version of [Keyv5 as unknown as typeof Keyv, Keyv]) {
       const [a, b] = [0, 1].map(member => new Version({ store: store(member), namespace: 'lookups' })) as [Keyv, Keyv]
