@@ -3,8 +3,8 @@
 /** The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs that once for all callers. A plain look-up has another stack. */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
-/** The functions that wait for a store's `set` when `wrap()` stores its value: Keyv, three frames of cache-manager's `set`, `wrap()`, and RUNS_ONCE. */
-const WRAP_SETS = ['set', null, 'all', 'set', null, RUNS_ONCE]
+/** When `wrap()` stores its value, RUNS_ONCE is the sixth of the functions that wait for a store's `set`. Other versions may need a few more. */
+const SET_FRAMES = 10
 /** Matches the expiry time, which Keyv puts last in a serialised value. */
 const END = /(?<="expires":)\d+(?=\}$)/
 const MAX_END_LENGTH = 40
@@ -21,13 +21,14 @@ export function isForWrap (get: (key: string) => unknown): boolean {
 }
 
 /**
- * Whether the current `set` may come from `wrap()`. Any may where the runtime does not tell who waits for Keyv, or with `nonBlocking`, where nobody waits for `Promise.all`.
+ * Whether the current `set` may come from `wrap()`. In doubt it may, or a value of `wrap()` could outlive a removal: where the runtime does not tell who waits
+ * for Keyv, and with `nonBlocking`, where nobody waits for cache-manager's `Promise.all`.
  *
  * @param set - as `get` of {@link isForWrap}
  */
 export function mayBeFromWrap (set: (key: string, value: unknown) => unknown): boolean {
-  const callers = callersOf(set, WRAP_SETS.length)
-  return callers.length <= 1 || ((callers.length === WRAP_SETS.length || callers.at(-1) === 'all') && callers.every((name, i) => name === WRAP_SETS[i]))
+  const callers = callersOf(set, SET_FRAMES)
+  return callers.length <= 1 || callers.at(-1) === 'all' || callers.includes(RUNS_ONCE)
 }
 
 /** The names of the functions that have called a running method, or wait for it, the nearest first. */

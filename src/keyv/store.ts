@@ -211,7 +211,7 @@ export class KeyvGroupcache extends EventEmitter {
   /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
   async set (key: string, value: unknown, end?: number): Promise<boolean> {
     const id = this.#id(key)
-    // another caller leaves cache-manager its claim: this value is kept even after a removal, and ends the claim, so that the value of `wrap()` is not
+    // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the older value of `wrap()` is dropped
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const making = isOther ? undefined : this.#take(id)
