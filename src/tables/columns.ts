@@ -1,5 +1,7 @@
 // Columns are typed arrays indexed by slot, outside the garbage collector's heap. This file grows them without holding up gets.
 
+import { release } from './release.js'
+
 export type Column = Float64Array | Float32Array | Int32Array | Uint8Array | Uint16Array | Uint32Array
 
 /** Copies a column into a longer one, and returns that. */
@@ -20,6 +22,9 @@ const WIDENED_WITHIN = 1 / 112
 /**
  * Grows the columns of a table in steps, before they are full. The first write to a page of memory costs far more than copying one: for the
  * columns of a million entries it takes a tenth of a second, while gets wait.
+ *
+ * A replaced column is emptied, so never hold one while slots are added. All replaced columns together are four times as large as the table. Left to the
+ * garbage collector, they would leave holes between the values that were stored meanwhile, and the process would keep that memory.
  */
 export class Widener<Table> {
   /** The slot at which the next step is due. All columns cover the slots below it, so those need no call of {@link reach}. */
@@ -54,6 +59,7 @@ export class Widener<Table> {
     into.fill(empty, Math.floor(size * part / STEPS), Math.floor(size * (part + 1) / STEPS))
     if (part === STEPS - 1) {
       set(this.#table, wider(column, into) as never)
+      release(new Uint8Array(column.buffer))
       this.#longer = undefined
     }
     if (this.#steps === this.#columns.length * STEPS) {

@@ -1,6 +1,8 @@
 // Frees the memory of a buffer at once. V8 counts spent buffers as heap growth, so a busy owner would otherwise run full collections
 // again and again, and write each new buffer to memory that is not in the processor's cache.
 
+import { MessageChannel } from 'node:worker_threads'
+
 /** To release a shorter buffer saves next to nothing. */
 export const MIN_RELEASED_BYTES = 4 * 1024
 

@@ -33,6 +33,14 @@ describe('columns that become longer', () => {
     expect([table.marks[10_000], table.times[10_000]]).to.deep.equal([-1, 0])
   })
 
+  it('free the memory of a column that is replaced, without the garbage collector', () => {
+    const { table, widener } = setUp()
+    widener.reach(10_000)
+    const replaced = [table.marks, table.times]
+    widener.reach(20_000)
+    expect(replaced.map(({ buffer }) => buffer.byteLength)).to.deep.equal([0, 0])
+  })
+
   it('are not copied for the same slot, once they are long', () => {
     const { table, widener } = setUp()
     const copied: number[] = []
