@@ -1,6 +1,7 @@
 // One cached value as its readers see it: encoded for peers, decoded for callers of this process.
 
 import { inspect } from 'node:util'
+import { onlyReads } from '../codec/built-in.js'
 import { isPlainList } from '../codec/plain-list.js'
 import { isPackable, slotBytes } from './arena.js'
 import type { Lease } from './lease.js'
@@ -99,7 +100,11 @@ export class Entry<V> {
    */
   value (codec: Codec<V>): V {
     if (this.#decodedBytes !== undefined && this.#row === undefined) return this.#decoded as V
-    return this.#ahead === undefined ? this.#share(codec.decode(this.bytes)) : this.#takeAhead(this.#ahead)
+    return this.#ahead === undefined ? this.#share(codec.decode(this.#bytesFor(codec))) : this.#takeAhead(this.#ahead)
+  }
+
+  #bytesFor (codec: Codec<V>): Uint8Array {
+    return this.#bytes ?? (onlyReads(codec) ? this.#view() : this.bytes)
   }
 
   #share (decoded: V): V {
@@ -118,7 +123,7 @@ export class Entry<V> {
 
   /** As {@link value}, but the reader gets its own copy of the top level; deeper parts are shared. Throws what the codec throws. @param isAnySize - false = a top level that is slow to copy is shared too */
   valueWithOwnTop (codec: Codec<V>, isAnySize: boolean): V {
-    if (this.#isForOne) return decodedForOne(codec, this.bytes, isAnySize)
+    if (this.#isForOne) return decodedForOne(codec, this.#bytesFor(codec), isAnySize)
     if (!this.isDecoded && this.#ahead === undefined) this.readAhead(codec, 'own top')
     if (this.#row !== undefined) return this.#row.copy()
     const value = this.value(codec)
@@ -130,12 +135,12 @@ export class Entry<V> {
 
   /** A decoded value that its reader may change. Throws what the codec throws. */
   copy (codec: Codec<V>): V {
-    return this.#ahead === undefined ? codec.decode(new Uint8Array(this.view)) : this.#takeAhead(this.#ahead)
+    return this.#ahead === undefined ? codec.decode(onlyReads(codec) ? this.view : new Uint8Array(this.view)) : this.#takeAhead(this.#ahead)
   }
 
   /** Decodes the value for the reader who comes next. Throws what the codec throws. @param form - what that reader will ask for */
   readAhead (codec: Codec<V>, form: 'copy' | 'own top' | 'shared'): void {
-    const decoded = form === 'copy' ? this.copy(codec) : codec.decode(this.bytes)
+    const decoded = form === 'copy' ? this.copy(codec) : codec.decode(this.#bytesFor(codec))
     if (form === 'own top' && isRow(decoded)) {
       this.#row = new Row(decoded)
       this.#decodedBytes = decodedCost(this.#row.size)

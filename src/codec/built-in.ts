@@ -17,7 +17,11 @@ interface Traits {
 /** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
 const known = ofProcess('codecs', () => new WeakMap<object, Traits>())
 
+/** The `decode` functions of codecs that {@link onlyReads} is true for. */
+const readers = new WeakSet<object>()
+
 const encodeOf = (codec: object): object => Reflect.get(codec, 'encode') as object
+const decodeOf = (codec: object): object => (codec as { decode: object }).decode
 const traitsOf = (codec: object): Traits | undefined => known.get(encodeOf(codec))
 
 /** Marks a codec as built in. It encodes each value into fresh memory, which saves a copy that takes as long as encoding. @returns the codec */
@@ -30,7 +34,19 @@ export function builtIn<V> (format: string, codec: Codec<V>, telling?: (value: V
 export function markAs<V> (codec: Codec<V>, copy: Codec<V>): Codec<V> {
   const traits = traitsOf(codec)
   if (traits !== undefined) known.set(encodeOf(copy), traits)
+  if (onlyReads(codec)) readers.add(decodeOf(copy))
   return copy
+}
+
+/** Marks a codec whose decoded values share no memory with the encoded bytes. @returns the codec */
+export function onlyReading<V> (codec: Codec<V>): Codec<V> {
+  readers.add(decodeOf(codec))
+  return codec
+}
+
+/** Whether a codec may decode bytes that will be overwritten. Any other codec needs a copy, since its values may be views of the bytes. */
+export function onlyReads<V> (codec: Codec<V>): boolean {
+  return readers.has(decodeOf(codec))
 }
 
 /** A codec's format: the built-in name, or else the name that its author gave it; '' = it has none. */
@@ -108,7 +124,7 @@ class Pool {
 
 /** JSON as UTF-8. Values that JSON cannot express at all (undefined, functions, BigInt, cycles) are refused. */
 export function json<V> (): Codec<V> {
-  return builtIn('json', {
+  return onlyReading(builtIn('json', {
     encode (value) {
       const text = JSON.stringify(value) as string | undefined
       if (text === undefined) throw new TypeError(`JSON has no form for ${typeof value}`)
@@ -116,5 +132,5 @@ export function json<V> (): Codec<V> {
       return Buffer.from(text.length === 1 ? `${text} ` : text)
     },
     decode: bytes => JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString()) as V
-  })
+  }))
 }

@@ -2,7 +2,7 @@
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr'
 import { DEFAULT_FORMAT } from '../constants.js'
-import { builtIn } from './built-in.js'
+import { builtIn, onlyReading } from './built-in.js'
 import { fromPlain, isPlainText, toPlain } from './kinds.js'
 import { isPlainList } from './plain-list.js'
 import type { Codec } from '../interface/group.js'
@@ -41,13 +41,13 @@ export function messagePack<V> (): Codec<V> {
     if (encoded.byteLength > MAX_KEPT_BUFFER) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_BUFFER))
     return encoded
   }
-  return builtIn(DEFAULT_FORMAT, {
+  return onlyReading(builtIn(DEFAULT_FORMAT, {
     encode: value => encode(value),
     decode (bytes) {
       const value = unpack(packr, bytes)
       return (isPlainlyRead(value) ? value : fromPlain(value)) as V
     }
-  }, encode)
+  }, encode))
 }
 
 /** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Entry } from '../../../src/cache/entry.js'
-import { bytes } from '../../../src/codec/built-in.js'
+import { bytes, json, markAs } from '../../../src/codec/built-in.js'
 import { messagePack } from '../../../src/codec/message-pack.js'
 import { KEEP, content, cost, hex, start, underLease } from './cache-fixture.js'
 import { thrownBy } from '../../support/thrown.js'
@@ -43,6 +43,44 @@ describe('an entry', () => {
     const entry = new Entry<unknown>(Uint8Array.of(0x92, 1))
     for (let i = 0; i < 2; i++) expect(() => entry.value(messagePack())).to.throw(Error)
     expect(entry.isDecoded).to.equal(false)
+  })
+
+  describe('that is read from the memory of its store', () => {
+    const readers: Record<string, (entry: Entry<unknown>, codec: Codec<unknown>) => unknown> = {
+      shared: (entry, codec) => entry.value(codec),
+      'own top': (entry, codec) => entry.valueWithOwnTop(codec, true),
+      copy: (entry, codec) => entry.copy(codec)
+    }
+
+    /** Reads a value, and then stores other bytes where it lay. */
+    function readAndOverwrite (codec: Codec<unknown>, value: unknown, read: typeof readers[string]): unknown {
+      const { cache, owned } = start({ codec })
+      const encoded = codec.encode(value)
+      cache.storeOwned('key', content(0, { bytes: encoded }), KEEP)
+      const got = read(owned('key') as Entry<unknown>, codec)
+      cache.storeOwned('key', content(0, { bytes: new Uint8Array(encoded.length) }), KEEP)
+      return got
+    }
+
+    for (const [form, read] of Object.entries(readers)) {
+      it(`gives a value that stays whole when that memory is used again: ${form}`, () => {
+        for (const size of [10, 5_000]) {
+          const value = { text: 'x'.repeat(size), buffer: Buffer.alloc(size, 7), floats: new Float64Array(3).fill(0.5), view: new DataView(Uint8Array.of(1, 2).buffer), big: 2n ** 80n }
+          expect(readAndOverwrite(messagePack(), value, read)).to.deep.equal(value)
+          const keepsView: Codec<unknown> = { ...json(), decode: encoded => encoded.subarray(1, 4) }
+          expect(readAndOverwrite(markAs(keepsView, { ...keepsView }), value.text, read)).to.deep.equal(new TextEncoder().encode('xxx'))
+        }
+      })
+
+      it(`is not copied for a codec that only reads: ${form}`, () => {
+        for (const builtIn of [messagePack(), json()]) {
+          let seen = 0
+          const codec = markAs(builtIn, { ...builtIn, decode: encoded => { seen = encoded.buffer.byteLength } })
+          readAndOverwrite(codec, 'x'.repeat(100), read)
+          expect(seen).to.be.above(1_000)
+        }
+      })
+    }
   })
 
   it('counts key, value and bookkeeping', () => {
