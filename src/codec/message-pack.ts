@@ -22,6 +22,7 @@ const MAX_DEPTH = 500
  * that takes ages to walk.
  */
 export function messagePack<V> (): Codec<V> {
+  // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const packr = new Packr(options)
   const encode = (value: V, tell: Tell = () => {}): Uint8Array => {

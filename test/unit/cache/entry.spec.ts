@@ -56,7 +56,8 @@ describe('an entry', () => {
     function readAndOverwrite (codec: Codec<unknown>, value: unknown, read: typeof readers[string]): unknown {
       const { cache, owned } = start({ codec })
       const encoded = codec.encode(value)
-      cache.storeOwned('key', content(0, { bytes: encoded }), KEEP)
+      // the other value keeps the block in use, so that the next value gets the same place
+      for (const key of ['other', 'key']) cache.storeOwned(key, content(0, { bytes: encoded }), KEEP)
       const got = read(owned('key') as Entry<unknown>, codec)
       cache.storeOwned('key', content(0, { bytes: new Uint8Array(encoded.length) }), KEEP)
       return got
