@@ -22,8 +22,6 @@ async function replay (seed: number): Promise<void> {
 }
 
 async function runMany (from: number, count: number, most: number): Promise<void> {
-  // most of what a run throws is meant to be
-  Error.stackTraceLimit = 0
   const begin = performance.now()
   let events = 0
   const failed: number[] = []

@@ -1,6 +1,7 @@
 // One run from its seed: the same seed, the same run, to the last microtask.
 
 import { seeded } from '../seeds.js'
+import { withoutStacks } from '../sim/no-stacks.js'
 import { Checker } from './checker.js'
 import { Faults } from './faults.js'
 import { Network } from './network.js'
@@ -43,7 +44,7 @@ export interface SimulateOptions {
 
 export async function simulate (seed: number, { isTraced = false, areClosingsTold = true }: SimulateOptions = {}): Promise<Outcome> {
   const run = new Run(seed, isTraced, areClosingsTold)
-  await run.go()
+  await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }
 

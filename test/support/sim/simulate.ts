@@ -3,6 +3,7 @@
 import { Checker } from './checker.js'
 import { Faults } from './faults.js'
 import { IDS } from './ids.js'
+import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
 import { placesOf, planOf, withFirewalls, withMakers } from './plan.js'
 import { Scheduler } from './sim-clock.js'
@@ -64,7 +65,7 @@ function makersOf (seed: number): Makers {
 
 export async function simulate (seed: number, { isTraced = false, timing = 'lan', kind = seed % 3 === 0 ? 'deploys' : 'faults', makers = makersOf(seed) }: SimulateOptions = {}): Promise<Outcome> {
   const run = new Run(seed, isTraced, timing, kind, makers)
-  await run.go()
+  await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }
 
