@@ -46,6 +46,9 @@ export interface OpenStreamOptions extends AbortOptions {
   onConnected?: () => void
 }
 
+/** Milliseconds that a dial waits for a peer's own dial: a handshake on a busy machine. */
+const EXPECTED_WITHIN = 250
+
 export class Dialler {
   readonly #init: DiallerInit
   readonly #order = new DialOrder()
@@ -57,6 +60,8 @@ export class Dialler {
   readonly #obstacles = new Map<string, Obstacle>()
   /** By peer id, the connection that is being made. All callers share it. */
   readonly #underWay = new Map<string, Promise<Connection>>()
+  /** By peer id, a signal that aborts when this node has waited long enough for that peer's dial. */
+  readonly #expected = new Map<string, AbortSignal>()
 
   constructor (init: DiallerInit) {
     this.#init = init
@@ -67,6 +72,14 @@ export class Dialler {
   /** See {@link DialTurns.isCrowded}. */
   get isCrowded (): boolean {
     return this.#turns.isCrowded
+  }
+
+  /** A peer is probably dialling this node right now. A dial to it then waits a moment: two connections would cost two handshakes. Ignored for a peer that was connected before. */
+  expect (id: string): void {
+    if (this.#hosts.has(id) || this.#expected.has(id)) return
+    const patience = AbortSignal.timeout(EXPECTED_WITHIN)
+    patience.addEventListener('abort', () => { this.#expected.delete(id) })
+    this.#expected.set(id, patience)
   }
 
   /**
@@ -181,11 +194,14 @@ export class Dialler {
     }
     events.addEventListener('connection:open', onOpen)
     const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
-    this.#turns.run(async () => {
-      isQueued = false
-      return this.#openTo(peer) ?? this.#dialPeer(peer)
-    }, isStranger).then(first.resolve, first.reject)
     try {
+      const patience = this.#expected.get(peer.toString())
+      const inbound = patience === undefined ? undefined : await untilAborted(patience, first.promise).catch(() => undefined)
+      if (inbound !== undefined) return inbound
+      this.#turns.run(async () => {
+        isQueued = false
+        return this.#openTo(peer) ?? this.#dialPeer(peer)
+      }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
       events.removeEventListener('connection:open', onOpen)

@@ -68,6 +68,32 @@ async function dialled<T> (dial: () => Promise<T>): Promise<T> {
   }
 }
 
+describe('a dial to a peer that is expected to dial', () => {
+  it('is not made if the peer connects in time', async () => {
+    const { dialler, dial, opened } = setUp()
+    dial.resolve(connectionTo(FAR, 'outbound'))
+    const inbound = connectionTo(FAR, 'inbound')
+    const connection = await dialled(async () => {
+      dialler.expect(FAR.toString())
+      const connecting = dialler.connect(FAR)
+      for (let i = 0; i < 100; i++) await Promise.resolve()
+      opened(inbound)
+      return connecting
+    })
+    expect(connection).to.equal(inbound)
+  })
+
+  it('is made when the peer does not come', async () => {
+    const { dialler, dial } = setUp()
+    const own = connectionTo(FAR, 'outbound')
+    dial.resolve(own)
+    expect(await dialled(() => {
+      dialler.expect(FAR.toString())
+      return dialler.connect(FAR)
+    })).to.equal(own)
+  })
+})
+
 describe('a dial', () => {
   it('ends with the connection that the peer makes meanwhile, whatever becomes of it', async () => {
     const { dialler, dial, opened } = setUp()
