@@ -141,8 +141,9 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
     socket.destroy()
     request.emit('error', new Error('expected an answer of HTTP, and the origin went over to another protocol'))
   })
-  // an error before the response rejects below; an error while the body comes reaches its reader; a later error matters to nobody
-  request.on('error', () => {})
+  // an error before the response rejects below, and one after its end matters to nobody. In between it has to reach the reader: Node would take
+  // a body without a length for complete, however its connection ends
+  request.on('error', err => { if (response?.complete === false) response.destroy(err) })
   request.on('information', ({ statusCode, headers }) => { onInterim?.(statusCode, headers as Fields) })
   request.end(body)
   try {

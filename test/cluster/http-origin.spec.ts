@@ -127,6 +127,21 @@ describe('a side door in front of an origin', () => {
     }
   })
 
+  it('keeps no part of a body without a length, when the origin resets the connection or falls silent', async () => {
+    let socket: IncomingMessage['socket'] | undefined
+    const origin = await HttpOrigin.start(() => {})
+    const [door] = await openDoors(1, { groups: { reset: { origin: `${origin.url}/{key}` }, silent: { origin: `${origin.url}/{key}`, timeout: 1_000 } } })
+    const head = 'HTTP/1.0 200 OK\r\ncache-control: max-age=60\r\n\r\n'
+    for (const group of ['reset', 'silent']) {
+      origin.handler = request => { (socket = request.socket).write(`${head}half`) }
+      const broken = await fetch(`${door?.url}/v1/${group}/k`)
+      if (group === 'reset') socket?.resetAndDestroy()
+      expect(await broken.text().catch(() => 'broken off'), group).to.equal('broken off')
+      origin.handler = request => { request.socket.end(`${head}whole`) }
+      expect(await (await fetch(`${door?.url}/v1/${group}/k`)).text(), group).to.equal('whole')
+    }
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
