@@ -53,8 +53,8 @@ const CACHEABLE = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501]
 const ABSENT = [404, 410]
 /** Milliseconds that an origin's `Date` may lie before the request that it answers. */
 const CLOCKS_DIFFER = 10_000
-/** Answers to requests that this cache does not make for itself: a part of a body, or that nothing has changed. */
-const PARTIAL = [206, 304]
+/** Answers to requests that this cache does not make for itself: a part of a body, that nothing has changed, or that there is no such part. */
+const PARTIAL = [206, 304, 416]
 /** These directives let other clients have an answer, including a cookie that it sets. */
 const SHARED = ['public', 's-maxage', 'max-age']
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']

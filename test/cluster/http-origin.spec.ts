@@ -142,6 +142,17 @@ describe('a side door in front of an origin', () => {
     }
   })
 
+  it('tells only the client who asked for it that a range is outside the body', async () => {
+    const origin = await HttpOrigin.start((request, response) => {
+      if (request.headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60' }).end('whole')
+      else response.writeHead(416, { 'cache-control': 'max-age=60', 'content-range': 'bytes */5' }).end()
+    })
+    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    expect((await fetch(`${door?.url}/v1/pages/k`, { headers: { range: 'bytes=5-' } })).status).to.equal(416)
+    const other = await fetch(`${door?.url}/v1/pages/k`)
+    expect([other.status, await other.text()]).to.deep.equal([200, 'whole'])
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
