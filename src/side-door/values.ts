@@ -6,7 +6,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
 import { Refusal, servedOf, jsonBody, insiderOf } from './context.js'
 import { BODILESS, MAX_STATUS, encodeEnvelope, EnvelopeError } from './envelope.js'
-import { MAX_SECONDS, directivesOf, duration, parseDate } from './freshness.js'
+import { MAX_SECONDS, directivesOf, duration, fits, parseDate } from './freshness.js'
 import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.js'
 import { sendInterim } from './interim.js'
 import { isOwnHost } from './options.js'
@@ -316,7 +316,8 @@ async function getMany (door: Door, c: DoorContext, served: Served): Promise<Res
 async function envelopeOf (served: Served, key: string, value: unknown, wanted: Wanted): Promise<Envelope | Error> {
   try {
     let envelope = served.answerOf(value)
-    if (envelope.notes?.isPassing === true) {
+    // a batch has no headers that select a variant, but it takes any encoding, and names it
+    if (envelope.notes?.isPassing === true || !fits(envelope, { 'accept-encoding': envelope.notes?.selection?.['accept-encoding'] ?? '' })) {
       const { body, ...head } = await served.get(key, { ...wanted, method: 'GET', headers: {} })
       const whole = body instanceof Uint8Array ? body : await readWhole(body, { bytes: MAX_ANSWER_BYTES, ms: wanted.timeout })
       if (whole === undefined) return new Error('the answer is too large')

@@ -153,6 +153,19 @@ describe('a side door in front of an origin', () => {
     expect([other.status, await other.text()]).to.deep.equal([200, 'whole'])
   })
 
+  it('gives a batch no variant that was made for the headers of another client', async () => {
+    const origin = await HttpOrigin.start((request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=60', vary: 'x-tenant' }).end(`for ${String(request.headers['x-tenant'] ?? 'anybody')}`)
+    })
+    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    expect(await (await fetch(`${door?.url}/v1/pages/k`, { headers: { 'x-tenant': 'a' } })).text()).to.equal('for a')
+    for (let i = 0; i < 2; i++) {
+      const many = await fetch(`${door?.url}/v1/pages:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['k'] }) })
+      expect(await many.json()).to.have.nested.property('values[0].value.body', 'for anybody')
+    }
+    expect(origin.asked).to.have.length(2)
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
