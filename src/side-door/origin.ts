@@ -145,6 +145,8 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
   // a body without a length for complete, however its connection ends
   request.on('error', err => { if (response?.complete === false) response.destroy(err) })
   request.on('information', ({ statusCode, headers }) => { onInterim?.(statusCode, headers as Fields) })
+  // Node states no length for methods that seldom have a body, such as OPTIONS: the origin would read the body as the next request
+  if (body !== undefined && body.byteLength > 0) request.setHeader('content-length', body.byteLength)
   request.end(body)
   try {
     [response] = await once(request, 'response') as [IncomingMessage]

@@ -166,6 +166,12 @@ describe('a side door in front of an origin', () => {
     expect(origin.asked).to.have.length(2)
   })
 
+  it('tells the origin the length of a body, whatever the method', async () => {
+    const origin = await HttpOrigin.start((request, response) => { request.pipe(response) })
+    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    for (const method of ['OPTIONS', 'POST']) expect(await (await fetch(`${door?.url}/v1/pages/k`, { method, body: 'sent' })).text(), method).to.equal('sent')
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
