@@ -102,7 +102,7 @@ export function mayBeTags (tags: readonly string[]): boolean {
 }
 
 /** The text of a header, whose value came as one character for each byte. */
-function textOf (header: string | null): string {
+export function textOf (header: string | null): string {
   const bytes = Buffer.from(header ?? '', 'latin1')
   return isUtf8(bytes) ? bytes.toString() : bytes.toString('latin1')
 }

@@ -10,7 +10,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, isPlain } from './envelope.js'
-import { isEndToEnd, selectionOf, valueOf } from './headers.js'
+import { isEndToEnd, selectionOf, textOf, valueOf } from './headers.js'
 import { PERSONAL, examine, fits, isMistaken, isPersonal, mayStandIn, validators } from './freshness.js'
 import { OriginUrls, Spool, readWhole } from './origin.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../constants.js'
@@ -372,7 +372,8 @@ function selectionIn (selection: Record<string, string> | string | undefined): F
 
 /** An origin that follows `X-Forwarded-Host` redirects to this door's host, but with its own paths. Makes such a redirect relative, so that {@link OriginUrls.redirected} maps the path. */
 function leadHome ({ headers }: Head, { host, 'x-forwarded-host': others }: Fields): void {
-  const target = typeof headers.location === 'string' && URL.canParse(headers.location) ? new URL(headers.location) : undefined
+  const location = textOf(valueOf(headers, 'location') ?? null)
+  const target = URL.canParse(location) ? new URL(location) : undefined
   // without the dot, a path that begins with two slashes would name another host
   if (others === undefined && target !== undefined && target.host === host) headers.location = `${target.pathname.replace(/^\/\//, '/.//')}${target.search}${target.hash}`
 }

@@ -6,6 +6,7 @@ import { Agent as HttpAgent, request as httpRequest } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import { Readable } from 'node:stream'
 import { BODILESS } from './envelope.js'
+import { textOf } from './headers.js'
 import { show } from '../errors.js'
 import type { Fields } from './headers.js'
 import type { ClientRequest, IncomingMessage } from 'node:http'
@@ -69,8 +70,9 @@ export class OriginUrls {
   /** Rewrites an origin's redirect to the side door's path for the same place. A redirect to another place keeps its target. */
   redirected (location: string, key: string): string {
     const base = this.of(key)
-    if (!URL.canParse(location, base)) return location
-    const target = new URL(location, base)
+    const text = textOf(location)
+    if (!URL.canParse(text, base)) return location
+    const target = new URL(text, base)
     const [before = '', after = ''] = this.#template.replaceAll('{group}', encodeURIComponent(this.#group)).split(/\{\+?key\}/)
     const start = new URL(before).href
     const { hash } = target
@@ -79,7 +81,8 @@ export class OriginUrls {
     const place = url.slice(start.length, url.length - after.length)
     if (!this.hasPaths && /[/?]/.test(place)) return target.href
     const [path = '', ...query] = place.split('?')
-    return `/v1/${encodeURIComponent(this.#group)}/${path.replaceAll(RESERVED_TRIPLET, '%25')}${query.length === 0 ? '' : `%3F${query.join('?').replaceAll('%', '%25')}`}${hash}`
+    // the door decodes a path once: `{key}` encodes all of the key again, but `{+key}` needs its escapes in the key itself
+    return `/v1/${encodeURIComponent(this.#group)}/${this.hasPaths ? path.replaceAll(RESERVED_TRIPLET, '%25') : path}${query.length === 0 ? '' : `%3F${query.join('?').replaceAll('%', '%25')}`}${hash}`
   }
 
   /** The key that a URL of the origin stands for, if it is one of this group's. @param key - the key whose answer names the URL */

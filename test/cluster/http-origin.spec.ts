@@ -172,6 +172,20 @@ describe('a side door in front of an origin', () => {
     for (const method of ['OPTIONS', 'POST']) expect(await (await fetch(`${door?.url}/v1/pages/k`, { method, body: 'sent' })).text(), method).to.equal('sent')
   })
 
+  it('leads a redirect to the place that the origin means, with reserved characters in a segment or with UTF-8 that is not percent-encoded', async () => {
+    let location = ''
+    const origin = await HttpOrigin.start((request, response) => {
+      if (request.url === '/old') response.writeHead(302, { location: Buffer.from(location).toString('latin1') }).end()
+      else response.end(request.url)
+    })
+    const [door] = await openDoors(1, { groups: { items: { origin: `${origin.url}/{key}` }, paths: { origin: `${origin.url}/{+key}` } } })
+    const places = [['/joe%40example.com', '/joe%40example.com'], ['/a%2Fb%25', '/a%2Fb%25'], ['/café', '/caf%C3%A9'], [`${door?.url}/café`, '/caf%C3%A9']] as const
+    for (const [said, meant] of places) {
+      location = said
+      for (const group of ['items', 'paths']) expect(await (await fetch(`${door?.url}/v1/${group}/old`)).text(), `${said} of ${group}`).to.equal(meant)
+    }
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
