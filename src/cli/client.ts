@@ -33,7 +33,7 @@ class Client {
   readonly #signal: AbortSignal
 
   constructor ({ flags }: Parsed, { env, signal }: Shell, token: string | undefined) {
-    const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL)
+    const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
     if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url)}`)
     this.url = url.replace(/\/+$/, '')
     this.#token = token

@@ -172,7 +172,7 @@ function groupsOf (layers: Layers, isStore: boolean): Record<string, SideDoorGro
   for (const text of [...layers.list('group', groupsIn) ?? [], ...(origin === undefined ? [] : [`default=${origin}`])]) {
     const [, name = text, url] = /^([^=]*)=([\s\S]*)$/.exec(text) ?? []
     if (Object.hasOwn(groups, name)) throw new CliError(`group: expected each once, got ${JSON.stringify(name)} twice${name === 'default' && origin !== undefined ? ', for --origin is for the group default' : ''}`)
-    groups[name] = url === undefined ? shared : { ...shared, origin: url }
+    groups[name] = url === undefined ? shared : { ...shared, origin: url.trim() }
   }
   return Object.keys(groups).length === 0 && !isStore ? { default: shared } : groups
 }

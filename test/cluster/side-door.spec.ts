@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { request } from 'node:http'
 import { run } from '../../src/cli/run.js'
+import { command } from '../support/cli.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { closeDoors, HttpOrigin, openAt, openDoor, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
@@ -58,6 +59,11 @@ describe('the side door', () => {
     expect(await put({ 'if-none-match': '*' })).to.deep.equal(onlyOne)
     const { headers } = await fetch(`${doors[0]!.url}/v1/default/k`)
     expect(await put({ 'if-match': headers.get('etag')! })).to.deep.equal(onlyOne)
+  })
+
+  it('is found by the program at a URL with blanks after it', async () => {
+    const { url } = await openDoor()
+    for (const blanks of [' ', '/\r']) expect(await command(['status'], { GROUPCACHE_URL: url + blanks })).to.include({ code: 0, err: '' })
   })
 
   it('says of a value that no side door stored that it is none, and gives out the others beside it', async () => {

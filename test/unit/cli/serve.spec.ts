@@ -32,6 +32,15 @@ describe('the zone of a member of the command line', () => {
   })
 })
 
+describe('the origin of a member of the command line', () => {
+  it('is without the blanks that a file of environment variables leaves around it', async () => {
+    for (const blank of [' ', '\r']) {
+      const { door } = await serveOptions({ flags: { discovery: ['none'] }, args: [] }, { ...shell, env: { GROUPCACHE_ORIGIN: `http://127.0.0.1:8000/{+key}${blank}` } })
+      expect(door.groups).to.have.nested.property('default.origin', 'http://127.0.0.1:8000/{+key}')
+    }
+  })
+})
+
 describe('the secret and the token of a member of the command line', () => {
   let folder: string
   before(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-')) })
