@@ -152,7 +152,7 @@ export function serve (name: string, settings: SideDoorSettings, ask: AskOrigin)
 /** Serves a group that the application created: bytes as they are, other values as JSON. */
 function ofService (group: Group<unknown>): Served {
   const answerOf = (value: unknown): Envelope => {
-    if (value === undefined) return NOTHING
+    if (value === undefined) return { ...NOTHING, storedAt: Date.now() }
     const isBytes = value instanceof Uint8Array
     return { ...NOTHING, status: 200, storedAt: Date.now(), fresh: Infinity, headers: { 'content-type': isBytes ? 'application/octet-stream' : 'application/json' }, body: isBytes ? value : Buffer.from(JSON.stringify(value, plain)) }
   }

@@ -66,6 +66,14 @@ describe('the side door', () => {
     for (const blanks of [' ', '/\r']) expect(await command(['status'], { GROUPCACHE_URL: url + blanks })).to.include({ code: 0, err: '' })
   })
 
+  it('does not say of a value that the service lacks that it expired decades ago', async () => {
+    const [cache] = await testNodes(1)
+    const { url } = await openAt(cache!, { groups: { users: cache!.group('users') } })
+    const { status, headers } = await fetch(`${url}/v1/users/42`)
+    expect(status).to.equal(404)
+    expect(Number(/ttl=(-?\d+)/.exec(headers.get('cache-status') ?? '')?.[1])).to.be.within(-60, 0)
+  })
+
   it('says of a value that no side door stored that it is none, and gives out the others beside it', async () => {
     const door = await openDoor()
     await fetch(`${door.url}/v1/default/good`, { method: 'PUT', body: 'good' })
