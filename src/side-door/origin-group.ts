@@ -289,7 +289,7 @@ export class OriginGroup {
         endBody({ body })
         return encodeEnvelope({ ...NOT_KEPT, notes: { isKept } })
       }
-      const whole = body instanceof Uint8Array ? body : await readWhole(body, MAX_RELAYED)
+      const whole = body instanceof Uint8Array ? body : await readWhole(body, MAX_RELAYED).catch((cause: unknown) => { throw new LoadError({ group: this.#init.name, key, cause }) })
       return encodeEnvelope(whole === undefined ? NOT_KEPT : { ...head, body: whole })
     } catch (err) {
       if (signal.aborted || !(err instanceof LoadError)) throw err

@@ -186,6 +186,20 @@ describe('a side door in front of an origin', () => {
     }
   })
 
+  it('names the key and its group when the origin breaks off an answer that the owner was asked for', async () => {
+    const origin = await HttpOrigin.start(request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: no-store\r\ncontent-length: 9\r\n\r\nhalf') })
+    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    let [tried, said] = [0, '']
+    // until the members know that both have a door, each asks the origin itself, and passes on the part that came
+    await until(async () => {
+      const key = `k${tried++}`
+      const door = doors.find(({ groups }) => groups.get('pages')?.owner(key).self === false)
+      said = await fetch(`${door?.url}/v1/pages/${key}`).then(response => response.text()).catch(() => '')
+      return said !== ''
+    })
+    expect(JSON.parse(said)).to.have.nested.property('error.message').that.includes(`"k${tried - 1}" of group "pages"`)
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
