@@ -9,6 +9,7 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
+import { createHash } from 'node:crypto'
 import { EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, isPlain } from './envelope.js'
 import { isEndToEnd, selectionOf, textOf, valueOf } from './headers.js'
 import { PERSONAL, examine, fits, isMistaken, isPersonal, mayStandIn, validators } from './freshness.js'
@@ -88,6 +89,8 @@ const MAX_RELAYED = { bytes: 1024 * 1024, ms: 1_000 }
 const WORTH_FETCHING = 1_000
 /** Tags values that members of protocol 1.0 would misread, so that they can be removed when such a member joins. */
 const FULL_TAG = 'groupcache: form 2'
+/** Begins the tag that all variants of a key have, but not its first answer. */
+export const VARIANTS_TAG = 'groupcache: variants of '
 /** RFC 5861 §4. */
 const FAILURES = [500, 502, 503, 504]
 /** The headers of a request to the origin where no client waits here. */
@@ -152,6 +155,11 @@ export class OriginGroup {
     return answer
   }
 
+  /** Makes the variants of a key old. Removing the key is enough to drop them, since its next answer has another id; renewing it keeps the id. */
+  async expireVariants (key: string): Promise<void> {
+    await this.#group?.expireByTag(variantsTagOf(key))
+  }
+
   /** Returns the keys that an answer's `Location` and `Content-Location` name: they have changed as well (RFC 9111 §4.4). */
   #keysNamedBy ({ headers }: ClientAnswer, key: string): string[] {
     return ['location', 'content-location'].flatMap(name => {
@@ -198,12 +206,13 @@ export class OriginGroup {
       answer.body.destroy()
       throw new Error(`the origin answered ${answer.status}`)
     }
-    const { head, tags, mayKeep } = examine(answer, request, askedAt, settings, previous)
+    const { head, tags: sentTags, mayKeep } = examine(answer, request, askedAt, settings, previous)
+    const tags = selection === undefined ? sentTags : [...sentTags, variantsTagOf(base)]
     leadHome(head, request)
     const confirmed = answer.status === 304 ? previous?.body : undefined
     if (confirmed !== undefined) answer.body.destroy()
     const isTooLarge = Number(valueOf(head.headers, 'content-length')) > maxBodyBytes
-    if (!mayKeep || isTooLarge || (relay.isMixed && !isPlain(head))) {
+    if (!mayKeep || isTooLarge || tags.length > MAX_TAGS || (relay.isMixed && !isPlain(head))) {
       if (waiting === undefined) return this.#forOldMembers(head, answer, confirmed)
       waiting.live.resolve({ ...head, ...asked, isKept: false, sentAge: ageIn(answer), body: confirmed ?? bodyOf(answer) })
       return undefined
@@ -362,6 +371,11 @@ function variantOf (key: string, { headers, notes }: Head, request: Fields): str
   const selection = selectionOf(valueOf(headers, 'vary') ?? '', request)
   const variant = `${key}\0${notes?.id ?? ''}\0${JSON.stringify(selection)}`
   return PERSONAL.some(name => (selection[name] ?? '') !== '') || !VARIANT.test(variant) || Buffer.byteLength(variant) > MAX_KEY_BYTES ? undefined : variant
+}
+
+/** A hash stands for the key, which may be longer than a tag. */
+function variantsTagOf (key: string): string {
+  return VARIANTS_TAG + createHash('sha256').update(key).digest('base64url').slice(0, 16)
 }
 
 /** Turns a selection back into request headers. */

@@ -263,8 +263,10 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
   'GET look': (door, c, served) => look(door, c, placeInQuery(c, served)),
   'GET keys': (_door, c, served) => keysWith(c, served),
   'POST getMany': getMany,
-  'POST expire': async (_door, c, { group }) => {
-    await group.expire((await jsonBody(c)).key as string)
+  'POST expire': async (_door, c, { group, origin }) => {
+    const key = (await jsonBody(c)).key as string
+    await group.expire(key)
+    await origin?.expireVariants(key)
     return c.body(null, 204)
   },
   'POST expireByTag': async (_door, c, { group }) => {

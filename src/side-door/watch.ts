@@ -14,6 +14,7 @@ import { groupsOf } from './groups-look.js'
 import { holdingsOf } from './holdings.js'
 import { columnsOf, History } from './history.js'
 import { pageOf } from './pages.js'
+import { VARIANTS_TAG } from './origin-group.js'
 import type { Board, MemberView, Snapshot } from './board.js'
 import type { Door } from './context.js'
 import type { Finding, MemberFacts, Verdict } from './findings.js'
@@ -368,7 +369,8 @@ export class Watch {
   }
 
   #removals (now: number): Mark[] {
-    return insiderOf(this.#door).wideRemovals(MAX_MARKS).map(({ ago, removal }): Mark =>
+    const shown = insiderOf(this.#door).wideRemovals(MAX_MARKS).filter(({ removal }) => removal.kind !== 'tag' || !removal.tag.startsWith(VARIANTS_TAG))
+    return shown.map(({ ago, removal }): Mark =>
       removal.kind === 'tag' ? { at: now - ago, kind: 'tag', name: removal.tag, group: removal.group } : { at: now - ago, kind: 'group', name: removal.group })
   }
 

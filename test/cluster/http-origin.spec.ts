@@ -166,6 +166,31 @@ describe('a side door in front of an origin', () => {
     expect(origin.asked).to.have.length(2)
   })
 
+  it('makes all variants of a key old when the key is expired, and no others', async () => {
+    let version = 1
+    const origin = await HttpOrigin.start((request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=600', vary: 'x-language' }).end(`${String(request.headers['x-language'])} ${version}`)
+    })
+    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const pages = async (key: string): Promise<string[]> => {
+      const texts = new Set<string>()
+      for (const language of ['en', 'fr', 'de']) {
+        for (const { url } of doors) texts.add(await (await fetch(`${url}/v1/pages/${key}`, { headers: { 'x-language': language } })).text())
+      }
+      return [...texts]
+    }
+    // until the members know that both have a door, they keep no variants
+    await until(async () => {
+      const asked = origin.asked.length
+      for (const key of ['expired', 'other']) await pages(key)
+      return origin.asked.length === asked
+    })
+    version = 2
+    expect((await fetch(`${doors[0]?.url}/v1/pages:expire`, { method: 'POST', body: JSON.stringify({ key: 'expired' }) })).status).to.equal(204)
+    expect(await pages('expired')).to.deep.equal(['en 2', 'fr 2', 'de 2'])
+    expect(await pages('other')).to.deep.equal(['en 1', 'fr 1', 'de 1'])
+  })
+
   it('tells the origin the length of a body, whatever the method', async () => {
     const origin = await HttpOrigin.start((request, response) => { request.pipe(response) })
     const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
