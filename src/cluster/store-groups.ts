@@ -33,6 +33,6 @@ export function storeSettings (terms: GroupTerms | undefined, before?: GroupSett
   const of = (time: number | 'by value'): number => time === 'by value' ? 0 : time
   const isExpected = (name: string): boolean => format === undefined || format === (name === DEFAULT_FORMAT ? DEFAULT_FORMAT : makeTag(name))
   const codec = before?.codec
-  const isSame = codec instanceof AnyCodec && (codec.format === '' ? terms === undefined : isExpected(codec.format))
+  const isSame = codec instanceof AnyCodec && codec.fits(isExpected)
   return { ...groupSettings<unknown>({ ttl, staleWhileRevalidate: of(staleWhileRevalidate), staleIfError: of(staleIfError), copies }), maxBytes: Infinity, codec: isSame ? codec : new AnyCodec(isExpected) }
 }

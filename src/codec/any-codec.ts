@@ -24,6 +24,11 @@ export class AnyCodec implements Codec<unknown> {
     return this.#isDecided && format === this.format
   }
 
+  /** Whether this codec has adopted a format, and that format is among those expected. */
+  fits (isExpected: (format: string) => boolean): boolean {
+    return this.#isDecided && isExpected(this.format)
+  }
+
   encode (value: unknown): Uint8Array {
     if (!this.#isDecided) this.#decide(DEFAULT_FORMAT)
     return this.#known.encode(value)

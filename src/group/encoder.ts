@@ -17,18 +17,24 @@ export class Encoder<V> {
   format: string
   readonly #group: string
   readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
+  #codec: GroupSettings<V>['codec']
 
   constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>) {
     this.#group = group
     this.#settings = settings
+    this.#codec = settings.codec
     this.format = formatOf(settings.codec)
   }
 
   /** Call this after the settings have changed. @returns whether the format is the same as before */
   reconfigure (): boolean {
     const before = this.format
-    this.format = formatOf(this.#settings.codec)
-    return this.format === before
+    const { codec } = this.#settings
+    // a store's new codec has no format yet, which looks like a format without a name: it would pass off the old values as those of the format that it adopts
+    const isYetToLearn = codec instanceof AnyCodec && codec !== this.#codec
+    this.#codec = codec
+    this.format = formatOf(codec)
+    return this.format === before && !isYetToLearn
   }
 
   /** @throws CodecError | ValueTooLargeError */

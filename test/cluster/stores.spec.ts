@@ -152,6 +152,16 @@ describe('a store and its applications', () => {
     await app.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
     return app
   }
+  /** Caches of one process share a group only if its loaders have the same text. */
+  const giving = (value: string) => () => value
+  const untilKept = async (group: Group<string>): Promise<void> => {
+    let tries = 0
+    await until(async () => {
+      const key = `try ${++tries}`
+      await group.get(key)
+      return group.has(key)
+    }, { what: 'the store keeps what the application loads' })
+  }
 
   for (const end of ['stop', 'kill'] as const) {
     it(`give a claim to the next one at once after a ${end} of the application that has it`, async () => {
@@ -166,6 +176,27 @@ describe('a store and its applications', () => {
       expect(await made).to.equal('by the second')
     })
   }
+
+  it('do not take values of a codec without a name for those of the next codec', async () => {
+    const store = await startNode({ store: true, log: false })
+    const codec = { encode: (value: string) => Buffer.from(JSON.stringify({ value })), decode: (bytes: Uint8Array) => (JSON.parse(Buffer.from(bytes).toString()) as { value: string }).value }
+    const old = await startApp(store)
+    await old.group<string>('g', { codec, load: giving('old') }).get('k')
+    expect(store.stats().groups['g']).to.include({ items: 1 })
+    await old.stop()
+    const group = (await startApp(store)).group<string>('g', { codec: json(), load: giving('new') })
+    await untilKept(group)
+    expect(await group.get('k')).to.equal('new')
+  })
+
+  it('keep the values of a codec without a name when another application comes', async () => {
+    const store = await startNode({ store: true, log: false })
+    const codec = { encode: (value: string) => Buffer.from(value), decode: (bytes: Uint8Array) => Buffer.from(bytes).toString() }
+    await (await startApp(store)).group<string>('g', { codec, load: giving('first') }).get('k')
+    const group = (await startApp(store)).group<string>('g', { codec, load: giving('second') })
+    await until(() => store.members.length === 3)
+    expect(await group.get('k')).to.equal('first')
+  })
 
   for (const by of ['load', 'getOrSet']) {
     it(`warn at the store when it has too little memory for what comes by ${by}`, async () => {
