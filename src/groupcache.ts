@@ -266,7 +266,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     if (!this.#groups.isOfStore) return
     for (const name of this.#onlyNamed) {
       const group = this.#groups.get(name)
-      const settings = group === undefined ? undefined : storeSettings(this.#cluster.view.termsElsewhere(name), group.settings)
+      const terms = this.#cluster.view.termsElsewhere(name)
+      // a store outlives its applications: while none has the group, the last settings stay
+      const settings = group === undefined || terms === undefined ? undefined : storeSettings(terms, group.settings)
       const isNew = settings !== undefined && (['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'codec'] as const).some(option => settings[option] !== group?.settings[option])
       if (isNew) group?.configure(settings)
     }

@@ -198,6 +198,21 @@ describe('a store and its applications', () => {
     expect(await group.get('k')).to.equal('first')
   })
 
+  it('keep second copies while no application has the group', async () => {
+    const first = await startNode({ store: true, log: false })
+    const stores = [first, await startNode({ store: true, log: false, discovery: [bootstrap([addressOf(first)])] })]
+    const seconds = (): number => stores.reduce((sum, store) => sum + (store.stats().groups['g']?.secondItems ?? 0), 0)
+    const app = await startApp(first)
+    await app.ready({ members: 3, signal: AbortSignal.timeout(60_000) })
+    await app.group<string>('g', { copies: 2, load: key => key }).getMany(KEYS)
+    await until(() => seconds() === KEYS.length, { what: 'each value has a second copy' })
+    await app.stop()
+    await until(() => stores.every(store => store.members.length === 2))
+    await startApp(first)
+    await until(() => stores.every(store => store.members.length === 3))
+    expect(seconds()).to.equal(KEYS.length)
+  })
+
   for (const by of ['load', 'getOrSet']) {
     it(`warn at the store when it has too little memory for what comes by ${by}`, async () => {
       const warnings: string[] = []
