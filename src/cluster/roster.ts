@@ -22,7 +22,7 @@ export interface RosterInit {
   onGone?: (id: string) => void
   /** This node is a store, which has every group; see store-groups.ts. @default false */
   isStore?: boolean | undefined
-  /** A member has announced a change of its groups. */
+  /** A member has announced a change of its groups, or has gone with them. */
   onGroups?: (() => void) | undefined
   /** Whether a peer may be a member at all. @default everybody */
   mayJoin?: ((id: string) => boolean) | undefined
@@ -126,6 +126,7 @@ export class Roster {
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
     this.#init.onMember(kind, removed.member, hasEnded)
+    this.#init.onGroups?.()
     // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
     rightAfter(() => { if (!this.view.has(id)) this.#init.onGone?.(id) })

@@ -198,6 +198,19 @@ describe('a store and its applications', () => {
     expect(await group.get('k')).to.equal('first')
   })
 
+  it('go by the new settings when the last application of a deploy has left', async () => {
+    const store = await startNode({ store: true, log: false })
+    const old = await startApp(store)
+    await old.group<string>('g', { load: giving('old') }).get('k')
+    const fresh = await startApp(store)
+    const group = fresh.group<string>('g', { codec: json(), load: giving('new') })
+    // an announcement names all groups, so the store knows of the first once it knows who loads the second
+    fresh.group<string>('later', { load: () => 'heard' })
+    await until(async () => await store.group<string>('later').get('k') === 'heard')
+    await old.stop()
+    await untilKept(group)
+  })
+
   it('keep second copies while no application has the group', async () => {
     const first = await startNode({ store: true, log: false })
     const stores = [first, await startNode({ store: true, log: false, discovery: [bootstrap([addressOf(first)])] })]
