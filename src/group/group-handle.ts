@@ -159,7 +159,9 @@ export class GroupHandle<V> implements Group<V> {
     if (known !== undefined && known.ttl > 0) return true
     // the owner may not report a value that exists: while the ring changes, or if it speaks protocol 1.0
     const { load, loadMany } = this.#group.settings
-    return load === undefined && loadMany === undefined && await this.get(key) !== undefined
+    // a get would run the loader, be it that of another member
+    const isLoaded = load !== undefined || loadMany !== undefined || this.#init.peers.loadedUnder(key) !== undefined
+    return !isLoaded && await this.get(key) !== undefined
   }
 
   /** Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that speaks protocol 1.0, or has gone, gives undefined. */
