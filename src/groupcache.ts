@@ -246,6 +246,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   #begin<V> (name: string, settings: GroupSettings<V>, options?: GroupOptions<V>): CacheGroup<V> {
     const peers = this.#cluster.peers.of(name)
     const group = new CacheGroup<V>({ cluster: this.cluster, name, settings, peers, clock: systemClock, random: Math.random, log: this.#log, observer: this.#metrics, memory: this.#memory, onOld: this.#tellOf(name), ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: this.#figures.usage }) })
+    group.isOnlyNamed = this.#onlyNamed.has(name)
     this.#groups.set(name, group as CacheGroup<unknown>)
     // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
     this.#cluster.begin(name, options?.load ?? options?.loadMany)
@@ -269,7 +270,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       const terms = this.#cluster.view.termsElsewhere(name)
       // a store outlives its applications: while none has the group, the last settings stay
       const settings = group === undefined || terms === undefined ? undefined : storeSettings(terms, group.settings)
-      const isNew = settings !== undefined && (['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'codec'] as const).some(option => settings[option] !== group?.settings[option])
+      const isNew = settings !== undefined && (['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'codec'] as const).some(option => settings[option] !== group?.settings[option])
       if (isNew) group?.configure(settings)
     }
   }
@@ -279,6 +280,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const { name } = group
     const isFirst = this.#onlyNamed.delete(name)
     if (!isFirst && !settings.replace) throw new DuplicateGroupError(name)
+    group.isOnlyNamed = false
     // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
     const load = options.load ?? options.loadMany
     const { format } = group
@@ -315,9 +317,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       this.#groups.delete(group.name)
       this.#onlyNamed.delete(group.name)
       this.#memory.reserve(group.name)
-      this.#cluster.end()
+      this.#cluster.tellGroups()
     }
-    return new GroupHandle<V>({ group, peers: this.#cluster.peers.of(group.name), clock: systemClock, random: Math.random, onClose })
+    const onMake = (): void => {
+      if (!group.isOnlyNamed) return
+      group.isOnlyNamed = false
+      this.#cluster.tellGroups()
+    }
+    return new GroupHandle<V>({ group, peers: this.#cluster.peers.of(group.name), clock: systemClock, random: Math.random, onClose, onMake })
   }
 
   // ---- members ----

@@ -254,7 +254,7 @@ export class Cluster {
   /** This node begins a group, which is among its `groups` already. */
   begin (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     this.core.begin(group)
-    this.#tellGroups()
+    this.tellGroups()
     this.#cachesHere?.begin(group, load)
   }
 
@@ -262,18 +262,14 @@ export class Cluster {
   reconfigured (group: string, load?: (...args: never[]) => unknown): void {
     if (load !== undefined) this.#cachesHere?.begin(group, load)
     this.core.roster.groupsDiffer()
-    this.#tellGroups()
+    this.tellGroups()
   }
 
-  #tellGroups (): void {
+  /** Announces this node's groups and their terms, as they are now. */
+  tellGroups (): void {
     const { groups, isStore } = this.#init
     // a store announces no groups, so all members, also those of earlier releases, take it to have every group
     if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
-  }
-
-  /** This node has ended a group, which is gone from its `groups` already. */
-  end (): void {
-    this.#tellGroups()
   }
 
   /** Joins the cluster once this node knows where it listens. @returns whether it takes part now; false = it was stopped meanwhile */

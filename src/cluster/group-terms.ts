@@ -1,6 +1,6 @@
 // What members tell each other of their groups beside the names: who loads the values, and the settings on which results depend.
 
-import { DEFAULT_FORMAT } from '../constants.js'
+import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../constants.js'
 import { show, warningOf } from '../errors.js'
 import type { GroupTerms } from '../group/peers.js'
 
@@ -13,11 +13,16 @@ const END = ';'
 const USUAL: GroupTerms = { hasLoader: true, ttl: Infinity, staleWhileRevalidate: 0, staleIfError: 0, format: DEFAULT_FORMAT, copies: 1 }
 /** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
+const ONLY_NAMED = 'o'
+/** The longest time that a timer takes. */
+const MAX_TIMEOUT = 2 ** 31 - 1
 
 /** @param tagOf - shortens a name of any length to four characters */
 export function tellTerms (groups: ReadonlyArray<readonly [tag: string, terms: GroupTerms]>, tagOf: (name: string) => string): string {
-  const entries = groups.map(([tag, { hasLoader, ttl, staleWhileRevalidate, staleIfError, format, copies }]) => {
-    const fields = [hasLoader ? '' : 'n', ttl === Infinity ? '' : ttl, timeText(staleWhileRevalidate), timeText(staleIfError), format === DEFAULT_FORMAT ? '' : tagOf(format), ...(copies === 1 ? [] : [copies])].join(BETWEEN)
+  const entries = groups.map(([tag, { hasLoader, ttl, staleWhileRevalidate, staleIfError, format, copies, loadTimeout = DEFAULT_LOAD_TIMEOUT, isOnlyNamed }]) => {
+    const later = [copies === 1 ? '' : copies, loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : loadTimeout, isOnlyNamed === true ? ONLY_NAMED : '']
+    while (later.at(-1) === '') later.pop()
+    const fields = [hasLoader ? '' : 'n', ttl === Infinity ? '' : ttl, timeText(staleWhileRevalidate), timeText(staleIfError), format === DEFAULT_FORMAT ? '' : tagOf(format), ...later].join(BETWEEN)
     return fields === BETWEEN.repeat(4) ? '' : `${tag}${fields}${END}`
   })
   return BEGIN + entries.join('')
@@ -51,8 +56,10 @@ export class ToldTerms {
 }
 
 function termsIn (fields: string): GroupTerms {
-  const [loader, ttl = '', staleWhileRevalidate = '', staleIfError = '', format = '', copies] = fields.split(BETWEEN)
-  return { hasLoader: loader !== 'n', ttl: numberIn(ttl, Infinity), staleWhileRevalidate: timeIn(staleWhileRevalidate), staleIfError: timeIn(staleIfError), format: format === '' ? DEFAULT_FORMAT : format, copies: copies === '2' ? 2 : 1 }
+  const [loader, ttl = '', staleWhileRevalidate = '', staleIfError = '', format = '', copies, timeout = '', named] = fields.split(BETWEEN)
+  const loadTimeout = Number(timeout)
+  const later = { ...loadTimeout >= 1 && loadTimeout <= MAX_TIMEOUT ? { loadTimeout } : {}, ...named === ONLY_NAMED ? { isOnlyNamed: true } : {} }
+  return { hasLoader: loader !== 'n', ttl: numberIn(ttl, Infinity), staleWhileRevalidate: timeIn(staleWhileRevalidate), staleIfError: timeIn(staleIfError), format: format === '' ? DEFAULT_FORMAT : format, copies: copies === '2' ? 2 : 1, ...later }
 }
 
 function timeIn (text: string): number | 'by value' {

@@ -60,6 +60,8 @@ export interface GroupHandleInit<V> {
   random: () => number
   /** Called when the user closes the group. */
   onClose?: () => void
+  /** Called before the user makes a value without a loader. */
+  onMake?: () => void
 }
 
 export class GroupHandle<V> implements Group<V> {
@@ -215,6 +217,7 @@ export class GroupHandle<V> implements Group<V> {
     const now = group.begin()
     const entry = group.inMemory(key, now)
     if (entry?.isFresh(now) === true) return group.decode(key, entry)
+    this.#init.onMake?.()
     const said = { ttl: options?.ttl === undefined ? group.loadersTtl(key) : lifetime('ttl', options.ttl), tags: options?.tags === undefined ? undefined : tagsOption('tags', options.tags) }
     if (entry !== undefined) {
       group.renew(key, load, said)
@@ -238,6 +241,7 @@ export class GroupHandle<V> implements Group<V> {
     if (options !== undefined) checkGetOptions(options)
     const group = this.#group
     group.begin()
+    this.#init.onMake?.()
     const claiming = group.claim(key)
     try {
       const claimed = await this.#patiently(claiming, options)
@@ -329,6 +333,7 @@ export class GroupHandle<V> implements Group<V> {
     const { ttl, tags } = this.#said(key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
+    this.#init.onMake?.()
     const replacement = { group: this.name, key, bytes: group.encoder.encode(key, value), ttl, tags, format: group.encoder.format }
     const run = (): Promise<void> => peers.set(replacement, wait, options.signal)
     await this.#change(() => REMOVE.start.hasSubscribers ? traced(REMOVE, run, { group: this.name, kind: 'set', keys: [key] }) : run())

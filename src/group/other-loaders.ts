@@ -83,7 +83,7 @@ export class OtherLoaders<V> {
     const { bytes, ttl, tags, format } = value
     if (!encoder.isReadable(format, bytes)) throw new Error(`${id} writes values of this group in another format`)
     const mayKeep = isNew || (typeof check === 'function' && check(tags))
-    return { bytes: new Uint8Array(bytes), ttl, tags, isForNow: ttl === 0 || !mayKeep }
+    return { bytes: new Uint8Array(bytes), ttl, tags, isForNow: (ttl === 0 && !(isNew && value.mayKeep)) || !mayKeep }
   }
 
   /** Asks the member that loads `key` for this member which keys its load waits for. */

@@ -167,6 +167,15 @@ describe('a store and its applications', () => {
   }
   /** Caches of one process share a group only if its loaders have the same text. */
   const giving = (value: string) => () => value
+  /** An announcement names all groups, so the store knows of the others once it gives values of a later one their ttl. */
+  const untilHeard = async (store: StandaloneGroupcache, app: StandaloneGroupcache): Promise<void> => {
+    app.group<string>('later', { ttl: 600_000, load: () => 'loaded' })
+    const later = store.group<string>('later')
+    await until(async () => {
+      await later.set('k', 'at the store')
+      return (await later.getEntry('k')).ttl !== undefined
+    }, { what: 'the store has heard of the groups' })
+  }
   const untilKept = async (group: Group<string>): Promise<void> => {
     let tries = 0
     await until(async () => {
@@ -217,11 +226,73 @@ describe('a store and its applications', () => {
     await old.group<string>('g', { load: giving('old') }).get('k')
     const fresh = await startApp(store)
     const group = fresh.group<string>('g', { codec: json(), load: giving('new') })
-    // an announcement names all groups, so the store knows of the first once it knows who loads the second
-    fresh.group<string>('later', { load: () => 'heard' })
-    await until(async () => await store.group<string>('later').get('k') === 'heard')
+    await untilHeard(store, fresh)
     await old.stop()
     await untilKept(group)
+  })
+
+  describe('that have gone, and a process that names their group without options', () => {
+    async function start (): Promise<{ store: StandaloneGroupcache, group: Group<string> }> {
+      const store = await startNode({ store: true, log: false })
+      const app = await startApp(store)
+      await app.group<string>('g', { codec: json(), load: giving('old') }).getMany(['a', 'b', 'c'])
+      await app.stop()
+      await until(() => store.members.length === 1)
+      const script = await startApp(store)
+      const group = script.group<string>('g') as Group<string>
+      await untilHeard(store, script)
+      return { store, group }
+    }
+
+    it('lose only the key that it removes', async () => {
+      const { store, group } = await start()
+      await group.remove('a')
+      expect(store.stats().groups['g']).to.include({ items: 2 })
+    })
+
+    const makers: Record<string, (group: Group<string>) => Promise<unknown>> = {
+      set: group => group.set('new', 'made'),
+      getOrSet: group => group.getOrSet('new', () => 'made'),
+      claim: async group => {
+        const claim = await group.claim('new')
+        if ('set' in claim) await claim.set('made')
+      }
+    }
+    for (const [how, make] of Object.entries(makers)) {
+      it(`go by its settings once it makes values with ${how}`, async () => {
+        const { group } = await start()
+        await until(async () => {
+          await make(group)
+          return group.has('new')
+        }, { what: 'the store keeps what the process makes' })
+      })
+    }
+  })
+
+  it('end a claim after the loadTimeout of the applications', async () => {
+    const store = await startNode({ store: true, log: false })
+    const apps = [await startApp(store), await startApp(store)]
+    const [making, waiting] = apps.map(app => app.group<string>('g', { loadTimeout: 300 })) as [Group<string>, Group<string>]
+    await untilHeard(store, apps[0] as StandaloneGroupcache)
+    expect(await making.claim('k')).to.have.property('release')
+    expect(await waiting.getOrSet('k', () => 'by the second', { timeout: 15_000 })).to.equal('by the second')
+  })
+
+  it('keep a value with a ttl of 0 for staleWhileRevalidate, unless its loader says 0', async () => {
+    const store = await startNode({ store: true, log: false })
+    const app = await startApp(store)
+    let loads = 0
+    const group = app.group<number>('g', {
+      ttl: 0,
+      staleWhileRevalidate: 600_000,
+      load: (key, context) => {
+        if (key === 'for now') context.setTtl(0)
+        return ++loads
+      }
+    })
+    await untilHeard(store, app)
+    expect([await group.get('for now'), await group.get('for now')]).to.deep.equal([1, 2])
+    expect([await group.get('k'), await group.get('k')]).to.deep.equal([3, 3])
   })
 
   it('keep second copies while no application has the group', async () => {

@@ -95,6 +95,19 @@ describe('the keys of a group that some members load', () => {
   const terms = (hasLoader: boolean, ttl = Infinity): GroupTerms => ({ hasLoader, ttl, staleWhileRevalidate: 0, staleIfError: 0, copies: 1, format: 'messagepack' })
   const saying = (id: string, hasLoader: boolean, ttl?: number): ReturnType<typeof record> => record(id, { groups: tellGroups(['pages'], () => terms(hasLoader, ttl)) as string })
 
+  it('go by the terms of a member that chose them, with a loadTimeout that a timer can take', () => {
+    const view = new View(A, { isStore: true })
+    const announce = (id: string, rest: Partial<GroupTerms>): void => { view.put(record(id, { groups: tellGroups(['pages'], () => ({ ...terms(false), ...rest })) as string })) }
+    announce(B, { isOnlyNamed: true })
+    expect(view.termsElsewhere('pages')).to.equal(undefined)
+    announce(C, { loadTimeout: 500 })
+    expect(view.termsElsewhere('pages')).to.deep.equal({ ...terms(false), loadTimeout: 500 })
+    for (const loadTimeout of [0, 2 ** 31, NaN]) {
+      announce(C, { loadTimeout })
+      expect(view.termsElsewhere('pages')).to.deep.equal(terms(false))
+    }
+  })
+
   it('are theirs alone, and those of members that do not say whether they do', () => {
     const view = new View(A, { termsOf: () => terms(false) })
     for (const member of [record(A), saying(B, true, 60_000), saying(C, false)]) view.put(member)
