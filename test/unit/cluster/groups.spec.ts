@@ -117,6 +117,14 @@ describe('the keys of a group that some members load', () => {
     expect(ownersIn(view, 'pages')).to.deep.equal([B, C])
   })
 
+  it('no longer go by the terms of a member that loaded them and has left without a change of the ring', () => {
+    const view = new View(A, { termsOf: () => terms(false) })
+    for (const member of [record(A, { weight: 0 }), record(B), { ...saying(C, true, 60_000), weight: 0 }]) view.put(member)
+    expect(view.loadedUnder('k', 'pages')?.ttl).to.equal(60_000)
+    expect(view.remove(C)?.ringChanged).to.equal(false)
+    expect(view.loadedUnder('k', 'pages')).to.equal(undefined)
+  })
+
   it('are everybody\'s where nobody loads it, or is known to', () => {
     const view = new View(A, { termsOf: () => terms(false) })
     for (const member of [record(A), saying(B, false), told(C, 'pages')]) view.put(member)
