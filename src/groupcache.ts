@@ -320,8 +320,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       this.#cluster.tellGroups()
     }
     const onMake = (): void => {
-      if (!group.isOnlyNamed) return
-      group.isOnlyNamed = false
+      if (!group.isOnlyNamed || group.makesValues) return
+      group.makesValues = true
       this.#cluster.tellGroups()
     }
     return new GroupHandle<V>({ group, peers: this.#cluster.peers.of(group.name), clock: systemClock, random: Math.random, onClose, onMake })

@@ -14,13 +14,15 @@ const USUAL: GroupTerms = { hasLoader: true, ttl: Infinity, staleWhileRevalidate
 /** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
 const ONLY_NAMED = 'o'
+const NAMED_AND_MAKING = 'm'
 /** The longest time that a timer takes. */
 const MAX_TIMEOUT = 2 ** 31 - 1
 
 /** @param tagOf - shortens a name of any length to four characters */
 export function tellTerms (groups: ReadonlyArray<readonly [tag: string, terms: GroupTerms]>, tagOf: (name: string) => string): string {
-  const entries = groups.map(([tag, { hasLoader, ttl, staleWhileRevalidate, staleIfError, format, copies, loadTimeout = DEFAULT_LOAD_TIMEOUT, isOnlyNamed }]) => {
-    const later = [copies === 1 ? '' : copies, loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : loadTimeout, isOnlyNamed === true ? ONLY_NAMED : '']
+  const entries = groups.map(([tag, { hasLoader, ttl, staleWhileRevalidate, staleIfError, format, copies, loadTimeout = DEFAULT_LOAD_TIMEOUT, isOnlyNamed, makesValues }]) => {
+    const named = makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED
+    const later = [copies === 1 ? '' : copies, loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : loadTimeout, isOnlyNamed === true ? named : '']
     while (later.at(-1) === '') later.pop()
     const fields = [hasLoader ? '' : 'n', ttl === Infinity ? '' : ttl, timeText(staleWhileRevalidate), timeText(staleIfError), format === DEFAULT_FORMAT ? '' : tagOf(format), ...later].join(BETWEEN)
     return fields === BETWEEN.repeat(4) ? '' : `${tag}${fields}${END}`
@@ -58,7 +60,7 @@ export class ToldTerms {
 function termsIn (fields: string): GroupTerms {
   const [loader, ttl = '', staleWhileRevalidate = '', staleIfError = '', format = '', copies, timeout = '', named] = fields.split(BETWEEN)
   const loadTimeout = Number(timeout)
-  const later = { ...loadTimeout >= 1 && loadTimeout <= MAX_TIMEOUT ? { loadTimeout } : {}, ...named === ONLY_NAMED ? { isOnlyNamed: true } : {} }
+  const later = { ...loadTimeout >= 1 && loadTimeout <= MAX_TIMEOUT ? { loadTimeout } : {}, ...named === ONLY_NAMED ? { isOnlyNamed: true } : {}, ...named === NAMED_AND_MAKING ? { isOnlyNamed: true, makesValues: true } : {} }
   return { hasLoader: loader !== 'n', ttl: numberIn(ttl, Infinity), staleWhileRevalidate: timeIn(staleWhileRevalidate), staleIfError: timeIn(staleIfError), format: format === '' ? DEFAULT_FORMAT : format, copies: copies === '2' ? 2 : 1, ...later }
 }
 

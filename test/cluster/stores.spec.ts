@@ -269,6 +269,19 @@ describe('a store and its applications', () => {
     }
   })
 
+  it('go by the options of an application, not by the defaults of an older worker that names the group and sets values', async () => {
+    const store = await startNode({ store: true, log: false })
+    const worker = await startApp(store)
+    await worker.group<string>('g').set('job', 'done')
+    await untilHeard(store, worker)
+    const app = await startApp(store)
+    const group = app.group<string>('g', { codec: json() })
+    await until(async () => {
+      await group.set('k', 'kept')
+      return await group.get('k') === 'kept'
+    }, { what: 'the store keeps what the application sets' })
+  })
+
   it('end a claim after the loadTimeout of the applications', async () => {
     const store = await startNode({ store: true, log: false })
     const apps = [await startApp(store), await startApp(store)]
