@@ -7,7 +7,7 @@ import { bootstrap } from './discovery/bootstrap.js'
 import { dns } from './discovery/dns.js'
 import { host, mdns } from './discovery/mdns.js'
 import { pull } from './discovery/pull.js'
-import { show } from './errors.js'
+import { show, warningOf } from './errors.js'
 import { MAX_WEIGHT, MIN_WEIGHT } from './membership/member-record.js'
 import { TIMINGS } from './membership/detector.js'
 import { booleanOption, durationOption, nameOption, numberOption, oneOf, optionsObject, refuse } from './validation.js'
@@ -45,10 +45,38 @@ const MIN_DURATION = 20
 /** Shortest time until a silent member is declared dead: a member frozen for MAX_STANDSTILL asks what it missed, and needs a moment to notice that it was frozen. */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
+/** What files of environment variables and editors leave in a value, and nobody means. The first that fits is named. */
+const LEFTOVERS: ReadonlyArray<readonly [RegExp, string]> = [
+  [/\r$/, 'ends with a carriage return, as lines of a file from Windows do'],
+  [/\n$/, 'ends with a line break'],
+  [/^\ufeff/, 'begins with a byte order mark'],
+  [/^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u, 'begins or ends with a blank or an invisible character'],
+  [/^["'\p{Pi}\p{Pf}„‚].*["'\p{Pi}\p{Pf}]$/u, 'has quotes around it']
+]
+/** What such a value costs, by option. */
+const EFFECTS = {
+  cluster: 'members that have the name without that are another cluster, and never meet this one',
+  zone: 'members that have the name without that count as another zone, so both copies of a value may be in one place',
+  folder: 'members that have the path without that use another folder'
+}
+/** The options of one node are checked several times. */
+const warned = new Set<string>()
+
+/** Warns of leftovers in a value, and leaves them there: members of earlier releases do, so trimming would split a cluster during an upgrade. */
+function asWritten (option: keyof typeof EFFECTS, value: string): string {
+  const cause = LEFTOVERS.find(([pattern]) => pattern.test(value))?.[1]
+  if (cause === undefined) return value
+  const shown = JSON.stringify(value).replaceAll(/(?! )[\s\p{Cc}\p{Cf}]/gu, letter => `\\u{${(letter.codePointAt(0) as number).toString(16)}}`)
+  const message = `${option} ${shown} ${cause}, and is taken as it is: ${EFFECTS[option]}. Correct it where it is set, for all members that have it so`
+  if (!warned.has(message)) process.emitWarning(message, warningOf('GROUPCACHE_ENCODING'))
+  warned.add(message)
+  return value
+}
+
 function zoneOf (zone: unknown): string | undefined {
   const { GROUPCACHE_ZONE = '' } = process.env
-  if (zone !== undefined) return nameOption('zone', zone)
-  return GROUPCACHE_ZONE === '' ? undefined : nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE)
+  if (zone !== undefined) return asWritten('zone', nameOption('zone', zone))
+  return GROUPCACHE_ZONE === '' ? undefined : asWritten('zone', nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE))
 }
 
 /** @throws InvalidParametersError naming the option, what was expected and what came */
@@ -58,7 +86,7 @@ export function settingsOf (init: GroupcacheInit): Settings {
   const store = booleanOption('store', known.store, false)
   if (store && known.weight === 0) throw new InvalidParametersError('weight: expected more than 0 with store: true, which keeps values, got 0, which only asks')
   return {
-    cluster: known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster),
+    cluster: known.cluster === undefined ? DEFAULT_CLUSTER : asWritten('cluster', nameOption('cluster', known.cluster)),
     isNamed: known.cluster !== undefined,
     name: known.name === undefined ? undefined : nameOption('name', known.name),
     weight: weightOption(known.weight),
@@ -79,7 +107,7 @@ function folderOption (folder: unknown): string | undefined {
     throw new InvalidParametersError(`folder: expected the path of a folder, such as /var/cache/shop, got ${show(folder)}`)
   }
   // expands `~`, because no shell does that for a path from code or from a settings file
-  return folder?.replace(/^~(?=$|[/\\])/, () => homedir())
+  return folder === undefined ? undefined : asWritten('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
 function weightOption (weight: number | undefined): number {
