@@ -1,6 +1,6 @@
 // Asks the side door of a running member, and says in a line what went wrong.
 
-import { CliError, secretsIn } from './command.js'
+import { CliError, faultOfToken, secretsIn } from './command.js'
 import { firstOf } from '../flight/abort-signal.js'
 import type { Parsed, Shell, Flag } from './command.js'
 import type { Status } from '../side-door/board.js'
@@ -12,7 +12,7 @@ export const CLIENT_FLAGS: Readonly<Record<string, Flag>> = {
 }
 
 export async function clientOf (parsed: Parsed, shell: Shell): Promise<Client> {
-  return new Client(parsed, shell, (await secretsIn('token', parsed, shell))[0])
+  return new Client(parsed, shell, (await secretsIn('token', parsed, shell))[0]?.trim())
 }
 
 /** @throws CliError when the server that answers is no member */
@@ -26,6 +26,8 @@ const DEFAULT_URL = 'http://127.0.0.1:4580'
 /** Milliseconds. A removal may wait for members that do not answer. */
 const READ_TIMEOUT = 10_000
 const CHANGE_TIMEOUT = 60_000
+/** What fetch refuses in a header, with an error that may show the header. Other wrong tokens are sent: a side door without a token ignores them. */
+const NOT_IN_HEADERS = /[^\t -~\x80-\xff]/
 
 class Client {
   readonly url: string
@@ -35,6 +37,7 @@ class Client {
   constructor ({ flags }: Parsed, { env, signal }: Shell, token: string | undefined) {
     const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
     if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url)}`)
+    if (token !== undefined && NOT_IN_HEADERS.test(token)) throw new CliError(`token: ${faultOfToken(token) as string}`)
     this.url = url.replace(/\/+$/, '')
     this.#token = token
     this.#signal = signal
@@ -96,7 +99,10 @@ class Client {
     const { status } = response
     const error = ((await response.json().catch(() => undefined)) as { error?: { name?: unknown, message?: unknown } } | undefined)?.error
     if (typeof error?.name !== 'string' || typeof error.message !== 'string') return new CliError(`${this.url} is not the side door of a groupcache member: it answered ${status}`)
-    if (status === 401) return new CliError(`${this.url} does not let us in: ${error.message}`)
+    if (status === 401) {
+      const fault = faultOfToken(this.#token ?? '')
+      return new CliError(`${this.url} does not let us in: ${error.message}${fault === undefined ? '' : `: ${fault}`}`)
+    }
     return new CliError(`${error.name}: ${error.message}`, status === 404 ? 2 : 1)
   }
 }

@@ -105,6 +105,21 @@ export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { 
   return [...new Set([meant.length < MIN_LENGTH ? text : meant, asIs])]
 }
 
+/** Characters that no token has, by kind. The first that fits is named. */
+const NOT_IN_TOKENS: ReadonlyArray<readonly [RegExp, string]> = [
+  [/[\r\n]/, 'several lines'],
+  [/[\p{Pi}\p{Pf}„‚]/u, 'typographic quotes'],
+  [/["']/, 'quotes'],
+  [/[\s\p{Cc}\p{Cf}]/u, 'a blank or an invisible character'],
+  [/[^\w.~+/=-]/, 'other characters']
+]
+
+/** Says why no side door can have this token, without showing any of it; undefined = its characters are right. */
+export function faultOfToken (token: string): string | undefined {
+  const cause = NOT_IN_TOKENS.find(([pattern]) => pattern.test(token))?.[1]
+  return cause === undefined ? undefined : `expected a token of letters, digits and -._~+/, got one with ${cause}`
+}
+
 async function read (file: string, what: string): Promise<Buffer> {
   try {
     return await readFile(file)

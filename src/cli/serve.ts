@@ -1,7 +1,7 @@
 // `serve` runs a member with a side door, for programs in any language. `store` runs such a member that keeps values of all groups. Both take options from flags,
 // else from the environment, else from a JSON file.
 
-import { CliError, readText, secretsIn } from './command.js'
+import { CliError, faultOfToken, readText, secretsIn } from './command.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { host, mdns } from '../discovery/mdns.js'
@@ -133,7 +133,7 @@ export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_
     door: defined({
       host: layers.text('http-host'),
       port: layers.number('http-port'),
-      token,
+      token: token?.trim(),
       allowedHosts: layers.list('allowed-host'),
       maxBodyBytes: layers.number('max-body-bytes', SIZES),
       rateLimit: layers.number('rate-limit'),
@@ -241,6 +241,8 @@ export const store: Command = {
 
 async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAGS): Promise<void> {
   const { node, door } = await serveOptions(parsed, shell, known)
+  const fault = faultOfToken(door.token ?? '')
+  if (fault !== undefined) throw new CliError(`token: ${fault}`)
   // loaded here, so that the other commands are quick
   const [{ createGroupcache }, { createSideDoor }, { prometheusMetrics }, { register }] = await Promise.all([
     import('../standalone-node.js'), import('../side-door/index.js'), import('@libp2p/prometheus-metrics'), import('prom-client')
