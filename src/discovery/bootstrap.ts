@@ -6,9 +6,9 @@ import { systemClock } from '../clock.js'
 import { Concurrency } from '../limits.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../constants.js'
 import { show } from '../errors.js'
-import { parseAddress } from '../peer/addresses.js'
 import { optionsObject } from '../validation.js'
 import { AddressList, isOwn } from './address-list.js'
+import { listedAddress } from './pull.js'
 import type { Clock } from '../clock.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../interface/groupcache.js'
 import type { PeerId } from '@libp2p/interface'
@@ -45,7 +45,7 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
   if (!Array.isArray(addresses)) throw new InvalidParametersError(`bootstrap: expected an array of multiaddrs, got ${show(addresses)}`)
   const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
   // an address that is listed twice is dialled once
-  const seeds = [...new Map(Array.from(addresses as ReadonlyArray<string | Multiaddr>, address => parseAddress(address)).map(seed => [seed.toString(), seed])).values()]
+  const seeds = [...new Map(Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])).values()]
   return context => new Bootstrap(context, seeds.slice(0, MAX_LISTED_ADDRESSES), seeds.length > MAX_LISTED_ADDRESSES, known)
 }
 

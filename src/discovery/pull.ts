@@ -143,6 +143,11 @@ export interface FoundList {
   fault: string | undefined
 }
 
+/** Reads an address without the blanks, line ends and byte order mark that a file or a divided text leaves around it. @throws InvalidParametersError */
+export function listedAddress (item: string | Multiaddr): Multiaddr {
+  return parseAddress(typeof item === 'string' ? item.trim() : item)
+}
+
 /**
  * Reads the addresses of a list. It may be endless, so it is read as far as the limit.
  *
@@ -159,7 +164,7 @@ export function readList (list: unknown): FoundList {
       break
     }
     try {
-      const address = parseAddress(item as string)
+      const address = listedAddress(item as string)
       addresses.set(address.toString(), address)
     } catch (err) {
       // a single example is enough to find what is wrong

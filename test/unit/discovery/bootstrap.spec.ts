@@ -25,6 +25,13 @@ describe('bootstrap()', () => {
     return { ...fake, clock, source }
   }
 
+  it('dials seeds without the blanks and line ends around them', async () => {
+    const named = `${SEED}/p2p/12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg`
+    const { dialled } = start(undefined, `${SEED}, ${named}\r`.split(','))
+    await settled()
+    expect(dialled).to.have.members([SEED, named])
+  })
+
   it('dials every seed at once', async () => {
     const { dialled } = start(undefined, [SEED, '/dns4/cache-0.internal/tcp/4001'])
     await settled()

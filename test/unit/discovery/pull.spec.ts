@@ -26,6 +26,12 @@ describe('pull()', () => {
     expect(replaced).to.have.length(6)
   })
 
+  it('takes the lines of a file from Windows', async () => {
+    const { replaced, clock } = start(() => `\ufeff${SEED}\r\n /ip4/10.0.0.8/tcp/4001 \r\n`.split('\n'))
+    await clock.advance(0)
+    expect(replaced).to.deep.equal([[SEED, '/ip4/10.0.0.8/tcp/4001']])
+  })
+
   it('takes any iterable', async () => {
     const { replaced, clock } = start(function * () { yield SEED })
     await clock.advance(0)
