@@ -94,9 +94,11 @@ export async function readText (file: string, what: string): Promise<string> {
 export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { env }: Shell, configured?: string): Promise<string[]> {
   const variable = `GROUPCACHE_${name.toUpperCase()}`
   const flag = flags[`${name}-file`]
-  if (typeof flag !== 'string' && env[variable] !== undefined) return [env[variable]]
+  const value = env[variable]
+  if (typeof flag !== 'string' && value !== undefined && value !== '') return [value]
   const file = typeof flag === 'string' ? flag : env[`${variable}_FILE`] || configured
-  if (file === undefined) return []
+  // an empty variable gives way to a file, but not to nothing: a member must refuse it, and not start open to all
+  if (file === undefined) return value === undefined ? [] : [value]
   const bytes = await read(file, `${name}-file`)
   const asIs = bytes.toString().replace(/\r?\n$/, '')
   const text = (decoded(bytes) ?? westernText(bytes, file) ?? asIs).trim()

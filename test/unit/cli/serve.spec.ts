@@ -72,6 +72,16 @@ describe('the secret and the token of a member of the command line', () => {
     }
   })
 
+  it('come from their file when the variable is empty, and are not done without when there is no file', async () => {
+    const file = await write('named', 'named by the environment')
+    const found = async (env: Record<string, string>): Promise<unknown> => {
+      const { node, door } = await serveOptions({ flags: { discovery: ['none'] }, args: [] }, { ...shell, env: { GROUPCACHE_SECRET: '', GROUPCACHE_TOKEN: '', ...env } })
+      return [node.secret, door.token]
+    }
+    expect(await found({ GROUPCACHE_SECRET_FILE: file, GROUPCACHE_TOKEN_FILE: file })).to.deep.equal(Array(2).fill('named by the environment'))
+    expect(await found({})).to.deep.equal(['', ''])
+  })
+
   it('are not done without when their file is not there, wherever it is named', async () => {
     const config = await write('config.json', JSON.stringify({ 'token-file': at('nowhere') }))
     const wrong = await write('wrong.json', JSON.stringify({ 'secret-file': 5 }))
