@@ -5,7 +5,7 @@ import { CliError, faultOfToken, readText, secretsIn } from './command.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { host, mdns } from '../discovery/mdns.js'
-import { defined } from '../validation.js'
+import { defined, portOption } from '../validation.js'
 import type { Command, Flag, Parsed, Shell } from './command.js'
 import type { Group } from '../interface/group.js'
 import type { Discovery, GroupcacheOptions } from '../interface/groupcache.js'
@@ -151,7 +151,7 @@ function discoveryOf (words: readonly string[]): Discovery[] {
     if (word === 'mdns') return mdns()
     if (word === 'host') return host()
     const [how, hostname, port] = word.split(':')
-    if (how === 'dns' && hostname !== undefined && port !== undefined) return dns({ hostname, port: Number(port) })
+    if (how === 'dns' && hostname !== undefined && port !== undefined) return dns({ hostname, port: portOption('dns port', Number(port) || port) })
     throw new CliError(`discovery: expected mdns, host, none, dns:NAME:PORT or a multiaddr, got ${JSON.stringify(word)}`)
   })
   return seeds.length === 0 ? others : [...others, bootstrap(seeds)]
