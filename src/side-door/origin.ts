@@ -4,12 +4,14 @@ import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
 import { once } from 'node:events'
 import { Agent as HttpAgent, request as httpRequest } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { Readable } from 'node:stream'
+import { Readable, pipeline } from 'node:stream'
+import { createGunzip, createInflate } from 'node:zlib'
 import { BODILESS } from './envelope.js'
 import { textOf } from './headers.js'
 import { show } from '../errors.js'
 import type { Fields } from './headers.js'
 import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Transform } from 'node:stream'
 
 const PLACE = /\{(\+?key|group)\}/g
 /** Matches an escape in a key, such as `%2B`, after encodeURI has encoded its percent sign. */
@@ -24,6 +26,8 @@ const MAX_HEADER_BYTES = 64 * 1024
 const SAFE = ['GET', 'HEAD', 'OPTIONS']
 /** Errors of a connection that the other end has closed. */
 const CLOSED = ['ECONNRESET', 'EPIPE']
+/** The transfer codings that compress (RFC 9112 §7.2). */
+const DECODERS = new Map<string, () => Transform>([['gzip', createGunzip], ['x-gzip', createGunzip], ['deflate', createInflate]])
 
 /** @throws InvalidParametersError */
 export function checkTemplate (template: unknown): asserts template is string {
@@ -123,7 +127,7 @@ export type AskOrigin = (url: string, request: OriginRequest) => Promise<OriginA
 const http = new HttpAgent({ keepAlive: true })
 const https = new HttpsAgent({ keepAlive: true })
 
-/** Asks an origin, and leaves the body as it is sent, encoded or not. Rejects when there is no answer. */
+/** Asks an origin, and leaves the body in its `Content-Encoding`. Rejects when there is no answer. */
 export async function askOrigin (url: string, request: OriginRequest): Promise<OriginAnswer> {
   try {
     return await askOnce(url, request)
@@ -160,7 +164,19 @@ async function askOnce (url: string, { method, headers, body, timeout, signal, o
   const isEmpty = method === 'HEAD' || BODILESS.includes(status)
   // drains an empty response, so that its connection is kept for the next request; destroying it would close the connection
   if (isEmpty) response.resume()
-  return { status, httpVersion: response.httpVersion, headers: headersOf(response.rawHeaders), body: isEmpty ? Readable.from([]) : response }
+  return { status, httpVersion: response.httpVersion, headers: headersOf(response.rawHeaders), body: isEmpty ? Readable.from([]) : contentOf(response) }
+}
+
+/** Undoes the transfer codings, of which Node undoes only `chunked`: `Transfer-Encoding` is not passed on, so no client could. Stops at an unknown one. */
+function contentOf (response: IncomingMessage): Readable {
+  const codings = (response.headers['transfer-encoding'] ?? '').toLowerCase().split(',').map(name => name.trim()).filter(name => name !== 'chunked')
+  let body: Readable = response
+  for (const coding of codings.reverse()) {
+    const decoder = DECODERS.get(coding)?.()
+    if (decoder === undefined) break
+    body = pipeline(body, decoder, () => { /* the reader gets the error */ })
+  }
+  return body
 }
 
 /** Fails a request whose origin is silent. Node's `request.setTimeout()` starts only once connected, and fires only once. @param isHeldUp - the origin cannot send, because nobody reads */

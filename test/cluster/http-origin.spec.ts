@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { request } from 'node:http'
+import { deflateSync, gzipSync } from 'node:zlib'
 import { stopClusters } from '../support/clusters.js'
 import { HttpOrigin, closeDoors, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
@@ -223,6 +224,22 @@ describe('a side door in front of an origin', () => {
       return said !== ''
     })
     expect(JSON.parse(said)).to.have.nested.property('error.message').that.includes(`"k${tried - 1}" of group "pages"`)
+  })
+
+  it('undoes the compression that an origin applies for the transfer alone', async () => {
+    const bodies: Record<string, Buffer> = { gzip: gzipSync('text'), 'deflate, X-Gzip': gzipSync(deflateSync('text')) }
+    let cut = 4
+    const origin = await HttpOrigin.start(({ url = '' }, response) => {
+      const codings = decodeURIComponent(url.slice(1))
+      const body = bodies[codings] as Buffer
+      response.writeHead(200, { 'cache-control': 'max-age=60', 'transfer-encoding': `${codings}, chunked` }).end(body.subarray(0, body.length - cut))
+    })
+    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const read = (codings: string): Promise<string> => fetch(`${door?.url}/v1/pages/${codings}`).then(response => response.ok ? response.text() : 'failed').catch(() => 'failed')
+    expect(await read('gzip')).to.equal('failed')
+    cut = 0
+    for (const codings of Object.keys(bodies)) expect([await read(codings), await read(codings)], codings).to.deep.equal(['text', 'text'])
+    expect(origin.asked).to.have.length(3)
   })
 
   it('answers 304 to who has it already', async () => {
