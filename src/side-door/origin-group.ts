@@ -302,7 +302,9 @@ export class OriginGroup {
       return encodeEnvelope(whole === undefined ? NOT_KEPT : { ...head, body: whole })
     } catch (err) {
       if (signal.aborted || !(err instanceof LoadError)) throw err
-      return encodeEnvelope({ ...NOT_KEPT, notes: { failure: messageOf(err.cause ?? err) } })
+      // a body may have broken off after its head: the asking member's client has seen nothing of it
+      const previous = this.#previous(key)
+      return encodeEnvelope(previous !== undefined && mayStandIn(previous) ? previous : { ...NOT_KEPT, notes: { failure: messageOf(err.cause ?? err) } })
     }
   }
 

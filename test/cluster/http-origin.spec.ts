@@ -4,9 +4,11 @@ import { expect } from 'chai'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { deflateSync, gzipSync } from 'node:zlib'
+import { relayOf } from '../../src/side-door/relay.js'
 import { stopClusters } from '../support/clusters.js'
 import { HttpOrigin, closeDoors, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
+import type { OpenDoor } from '../support/side-doors.js'
 import type { IncomingMessage } from 'node:http'
 
 describe('a side door in front of an origin', () => {
@@ -240,6 +242,19 @@ describe('a side door in front of an origin', () => {
     cut = 0
     for (const codings of Object.keys(bodies)) expect([await read(codings), await read(codings)], codings).to.deep.equal(['text', 'text'])
     expect(origin.asked).to.have.length(3)
+  })
+
+  it('gives the old answer within stale-if-error when the origin breaks off an answer that the owner was asked for', async () => {
+    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=0, stale-if-error=600' }).end('old') })
+    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    await until(() => doors.every(({ cache }) => !relayOf(cache).isMixed))
+    const { url } = doors.find(({ groups }) => groups.get('pages')?.owner('k').self === false) as OpenDoor
+    const get = async (): Promise<unknown> => fetch(`${url}/v1/pages/k`).then(async response => [response.status, await response.text()])
+    expect(await get()).to.deep.equal([200, 'old'])
+    origin.handler = request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: max-age=0, stale-if-error=600\r\ncontent-length: 9\r\n\r\nhalf') }
+    expect(await get()).to.deep.equal([200, 'old'])
+    await fetch(`${url}/v1/pages/k`, { method: 'DELETE' })
+    expect(await get()).to.have.property('0', 502)
   })
 
   it('answers 304 to who has it already', async () => {
