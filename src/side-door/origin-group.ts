@@ -248,8 +248,9 @@ export class OriginGroup {
     return this.#findHere(key, wanted, begunAt)
   }
 
-  /** Like {@link #find}, but without the relay. If this member owns the key, it asks the origin. */
-  async #findHere (key: string, wanted: Wanted, begunAt = Date.now()): Promise<ClientAnswer | undefined> {
+  /** Like {@link #find}, but without the relay. If this member owns the key, it asks the origin. @param relayedAt - when the owner was asked for this client, if it was */
+  async #findHere (key: string, wanted: Wanted, relayedAt?: number): Promise<ClientAnswer | undefined> {
+    const begunAt = relayedAt ?? Date.now()
     const group = this.#group as Group<Uint8Array>
     const waiting: WaitingClient = { wanted, live: Promise.withResolvers() }
     const all = this.#waiting.get(key) ?? new Set()
@@ -262,7 +263,9 @@ export class OriginGroup {
       const before = group.stats()
       const kept = group.get(key, { signal: firstOf(wanted.signal, late.signal) })
       // a value in memory is counted as a hit before the call returns
-      const found = howFound(before, group.stats())
+      const how = howFound(before, group.stats())
+      // the relayed request may have brought it there: a store has the asking member answer its own question
+      const found = how === 'hit' && relayedAt !== undefined ? 'miss' : how
       // a client that has the head of its answer sees a later failure in the body
       answer = await Promise.race([waiting.live.promise, kept.then((bytes): ClientAnswer => {
         const envelope = decodeEnvelope(bytes)

@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { deflateSync, gzipSync } from 'node:zlib'
 import { relayOf } from '../../src/side-door/relay.js'
-import { stopClusters } from '../support/clusters.js'
-import { HttpOrigin, closeDoors, openDoors } from '../support/side-doors.js'
+import { stopClusters, testNodes } from '../support/clusters.js'
+import { HttpOrigin, closeDoors, openAt, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import type { OpenDoor } from '../support/side-doors.js'
 import type { IncomingMessage } from 'node:http'
@@ -255,6 +255,20 @@ describe('a side door in front of an origin', () => {
     expect(await get()).to.deep.equal([200, 'old'])
     await fetch(`${url}/v1/pages/k`, { method: 'DELETE' })
     expect(await get()).to.have.property('0', 502)
+  })
+
+  it('says that the origin was asked when a store owns the key', async () => {
+    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end('text') })
+    const [, app] = await testNodes(2, { member: index => index === 0 ? { store: true } : { weight: 0 } })
+    const { url, cache } = await openAt(app as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    await until(() => !relayOf(cache).isMixed)
+    for (const key of ['a', 'b', 'c', 'd', 'e']) {
+      for (const wanted of [[' fwd=miss', false], [' hit', true]]) {
+        const response = await fetch(`${url}/v1/pages/${key}`)
+        await response.text()
+        expect([response.headers.get('cache-status')?.split(';')[1], response.headers.has('age')], key).to.deep.equal(wanted)
+      }
+    }
   })
 
   it('answers 304 to who has it already', async () => {
