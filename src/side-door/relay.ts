@@ -4,12 +4,13 @@
 //   client ──► this member ──► the owner of the key: joins a request to the origin that is under way, or makes one with the client's headers
 //                         ◄── the answer, for this client alone; or: the group has it now
 //
-// Members of protocol 1.0 do not have the group: that is how they are recognised.
+// Members of protocol 1.0 do not have the group, and tell no figures: that is how they are recognised.
 
 import { bytes } from '../codec/built-in.js'
 import { MAX_KEY_BYTES, RELAY_GROUP, TURNS_GROUP } from '../constants.js'
 import { ofProcess } from '../tables/of-process.js'
 import type { Fields } from './headers.js'
+import type { GroupcacheService } from '../groupcache.js'
 import type { Group } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
@@ -115,14 +116,22 @@ export class OwnerRelay {
     const [withoutRelay, ...without] = await Promise.all([this.#group, ...[...this.#served.values()].map(({ group }) => group)].map(whoLacks))
     // this member has been stopped
     if (withoutRelay === undefined) return true
-    for (const id of ids) {
-      const kind = !withoutRelay.has(id) ? 'of today' : without.some(others => others?.has(id) === false) ? 'old' : 'without a door'
+    // a member of today may have a door's group without a door, such as a script that removes keys
+    const areOld = await Promise.all(ids.map(async id => withoutRelay.has(id) && without.some(others => others?.has(id) === false) && !await tellsFigures(this.#cache, id)))
+    for (const [at, id] of ids.entries()) {
+      const kind = !withoutRelay.has(id) ? 'of today' : areOld[at] === true ? 'old' : 'without a door'
       if (kind === 'old' && this.#kinds.get(id) !== 'old') for (const { onOldMember } of this.#served.values()) onOldMember()
       this.#kinds.set(id, kind)
     }
     for (const id of this.#kinds.keys()) if (!ids.includes(id)) this.#kinds.delete(id)
     return ids.every(id => this.#kinds.get(id) === 'of today')
   }
+}
+
+/** Whether a member answers a request that protocol 1.0 lacks. False, too, if an application passes its own implementation of the cache. */
+async function tellsFigures (cache: Groupcache, id: string): Promise<boolean> {
+  const { figuresOf } = cache as Partial<Pick<GroupcacheService, 'figuresOf'>>
+  return await figuresOf?.call(cache, id, { past: false, keys: [] }).catch(() => undefined) !== undefined
 }
 
 /** Peer ids of members that do not have a group, or do not answer; undefined when this member has been stopped. */

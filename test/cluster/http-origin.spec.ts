@@ -271,6 +271,16 @@ describe('a side door in front of an origin', () => {
     }
   })
 
+  it('keeps compressed answers while a member without a door has the group', async () => {
+    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60', 'content-encoding': 'gzip' }).end(gzipSync('text')) })
+    const [first, worker] = await testNodes(2, { member: index => ({ weight: 1 - index, log: false }) })
+    worker?.group('pages')
+    const { url, cache } = await openAt(first as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    await until(() => !relayOf(cache).isMixed, { timeout: 10_000, what: 'that the worker is not taken for a member of protocol 1.0' })
+    for (let i = 0; i < 2; i++) expect(await (await fetch(`${url}/v1/pages/k`)).text()).to.equal('text')
+    expect(origin.asked).to.have.length(1)
+  })
+
   it('answers 304 to who has it already', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
