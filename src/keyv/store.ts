@@ -23,7 +23,7 @@ const MAX_TAG_LENGTH = 255
 /** Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time since 1970. */
 const EARLIEST_DATE = 1e12
 
-export interface KeyvGroupcacheOptions extends Pick<GroupOptions<unknown>, 'maxBytes' | 'maxValueBytes' | 'hot'> {
+export interface KeyvGroupcacheOptions extends Pick<GroupOptions<unknown>, 'maxBytes' | 'maxValueBytes' | 'hot' | 'copies'> {
   /** Name of the group. Stores with the same name share their values. @default 'keyv' */
   group?: string | undefined
 }
