@@ -66,6 +66,13 @@ describe('the side door', () => {
     for (const blanks of [' ', '/\r']) expect(await command(['status'], { GROUPCACHE_URL: url + blanks })).to.include({ code: 0, err: '' })
   })
 
+  it('is not asked by the program at a URL with a password, which it does not show', async () => {
+    const { port } = await openDoor()
+    const { code, err } = await command(['status'], { GROUPCACHE_URL: `http://joe:hunter2@127.0.0.1:${port}` })
+    expect(code).to.not.equal(0)
+    expect(err).to.include('without a user or password').and.to.not.include('hunter2')
+  })
+
   it('does not say of a value that the service lacks that it expired decades ago', async () => {
     const [cache] = await testNodes(1)
     const { url } = await openAt(cache!, { groups: { users: cache!.group('users') } })
