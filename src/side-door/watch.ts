@@ -369,8 +369,8 @@ export class Watch {
   }
 
   #removals (now: number): Mark[] {
-    const shown = insiderOf(this.#door).wideRemovals(MAX_MARKS).filter(({ removal }) => removal.kind !== 'tag' || !removal.tag.startsWith(VARIANTS_TAG))
-    return shown.map(({ ago, removal }): Mark =>
+    const shown = insiderOf(this.#door).wideRemovals(Infinity).filter(({ removal }) => removal.kind !== 'tag' || !removal.tag.startsWith(VARIANTS_TAG))
+    return shown.slice(0, MAX_MARKS).map(({ ago, removal }): Mark =>
       removal.kind === 'tag' ? { at: now - ago, kind: 'tag', name: removal.tag, group: removal.group } : { at: now - ago, kind: 'group', name: removal.group })
   }
 

@@ -192,6 +192,8 @@ describe('a side door in front of an origin', () => {
     expect((await fetch(`${doors[0]?.url}/v1/pages:expire`, { method: 'POST', body: JSON.stringify({ key: 'expired' }) })).status).to.equal(204)
     expect(await pages('expired')).to.deep.equal(['en 2', 'fr 2', 'de 2'])
     expect(await pages('other')).to.deep.equal(['en 1', 'fr 1', 'de 1'])
+    const { marks } = await (await fetch(`${doors[0]?.url}/v1/day`)).json() as { marks: Array<{ kind: string }> }
+    expect(marks.filter(({ kind }) => kind === 'tag'), 'tags that the page shows as removed').to.deep.equal([])
   })
 
   it('tells the origin the length of a body, whatever the method', async () => {
