@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { FLAGS, compile } from './compile.mjs'
 
 const RUNS = { coherence: 'run.js', membership: 'membership-run.js' }
-/** A run leaves much garbage. With half a gigabyte, a tenth less of the time goes into collecting it. */
+/** A run leaves much garbage. With half a gigabyte, V8 collects it less often. */
 const ROOMY = ['--min-semi-space-size=128', '--max-semi-space-size=128', '--initial-old-space-size=400']
 const [what, ...args] = process.argv.slice(2)
 if (!Object.hasOwn(RUNS, what)) {
