@@ -215,8 +215,9 @@ describe('a store and its applications', () => {
     const store = await startNode({ store: true, log: false })
     const codec = { encode: (value: string) => Buffer.from(value), decode: (bytes: Uint8Array) => Buffer.from(bytes).toString() }
     await (await startApp(store)).group<string>('g', { codec, load: giving('first') }).get('k')
-    const group = (await startApp(store)).group<string>('g', { codec, load: giving('second') })
-    await until(() => store.members.length === 3)
+    const second = await startApp(store)
+    const group = second.group<string>('g', { codec, load: giving('second') })
+    await untilHeard(store, second)
     expect(await group.get('k')).to.equal('first')
   })
 
