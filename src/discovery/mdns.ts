@@ -227,8 +227,8 @@ class HostSource implements DiscoverySource {
   }
 
   #query (count: number): void {
-    // a node hears its own query, too
-    if (!this.#isAsked || count < FIRST_QUERIES.length) this.#socket?.query({ questions: [{ name: this.#tag, type: 'PTR' }] })
+    // a node hears its own query, too. Needless first queries would use up the answers of the next second, and the next process of a deploy would wait for them
+    if (count < FIRST_QUERIES.length ? !this.#isAnswered : !this.#isAsked) this.#socket?.query({ questions: [{ name: this.#tag, type: 'PTR' }] })
     this.#isAsked = false
     if (count + 1 >= FIRST_QUERIES.length && !this.#isAnswered) this.#context.log('no other process of this machine has answered yet for cluster "%s"', this.#context.cluster)
     const pause = count + 1 < FIRST_QUERIES.length ? (FIRST_QUERIES[count + 1] as number) - (FIRST_QUERIES[count] as number) : this.#interval

@@ -1,8 +1,9 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
+import dnsPacket from 'dns-packet'
 import { randomUUID } from 'node:crypto'
-import { host } from '../../../src/discovery/mdns.js'
+import { host, serviceTag } from '../../../src/discovery/mdns.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
 import { endlessRecord } from '../../support/multicast-packets.js'
@@ -37,6 +38,24 @@ describe('host()', () => {
       await source.start()
       sockets.hear(endlessRecord(3))
       expect(fake.log.lines.at(-1)).to.include('a packet of 1400 bytes with a part that ends at 65558')
+    } finally {
+      await source.stop()
+      sockets.restore()
+    }
+  })
+
+  it('repeats its first query only until another process has answered', async () => {
+    const sockets = new UnwiredSockets()
+    const { source, fake, clock } = start('test', ({ context }) => context.peerId.toString())
+    const queries = (): number => sockets.sent.filter(bytes => dnsPacket.decode(Buffer.from(bytes)).type === 'query').length
+    const [tag, other] = [serviceTag('test'), String(fake.peers[0])]
+    try {
+      await source.start()
+      await clock.advance(100)
+      await until(() => queries() === 2, { what: 'it has asked twice' })
+      sockets.hear(dnsPacket.encode({ type: 'response', answers: [{ name: tag, type: 'PTR', data: `${other}.${tag}` }, { name: `${other}.${tag}`, type: 'TXT', data: `/ip4/127.0.0.1/tcp/4002/p2p/${other}` }] }))
+      await clock.advance(2_000)
+      expect(queries()).to.equal(2)
     } finally {
       await source.stop()
       sockets.restore()
