@@ -34,10 +34,9 @@ import type { View } from './view.js'
 import type { Clock } from '../clock.js'
 import type { Membership } from '../membership/membership.js'
 import type { Removal, Replacement } from '../wire/removal.js'
-import type { PeerId } from '@libp2p/interface'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
-const SETTLE_LOOK = 20
+const SETTLE_LOOK = 10
 
 export interface RingCoreInit extends RosterInit {
   self: MemberRecord
@@ -174,7 +173,8 @@ export class RingCore {
   async settled (): Promise<void> {
     const { groups, clock } = this.#init
     const end = clock.now() + SETTLE_PATIENCE
-    while (this.view.isOpen && clock.now() < end && [...groups.values()].some(({ isSettled }) => !isSettled)) await pause(clock, SETTLE_LOOK)
+    // a group asks the members when it is looked at, so look at all of them
+    while (this.view.isOpen && clock.now() < end && Array.from(groups.values(), ({ isSettled }) => isSettled).includes(false)) await pause(clock, SETTLE_LOOK)
   }
 
   /** From now on gets are answered. */
@@ -199,11 +199,13 @@ export class RingCore {
 
   #onMember (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void {
     this.names.check()
+    // a member that the user removed has not said goodbye, and goes on
+    this.network.peer(member.peerId).setLeaving(kind === 'leave' && !this.roster.isExcluded(member.peerId.toString()))
     if (kind === 'join') {
       this.coherence.onJoin(member.peerId.toString())
       // this node may serve values whose keys go to the new member only while it is in contact with that member
       void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
-    } else this.#lose(member.peerId, kind === 'leave' || hasEnded)
+    } else this.#lose(member.peerId.toString(), hasEnded ? 'ended' : kind)
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }
@@ -213,11 +215,12 @@ export class RingCore {
    * being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. A member that leaves may be asked once
    * more, for it loads what it was asked for; a get that waits for a member that was given up goes elsewhere.
    *
-   * @param isCertain - it has left, or its process has ended: gets need not wait until the other members have given it up, too
+   * @param how - if it has left, or its process has ended, gets need not wait until the other members have given it up, too
    */
-  #lose (peer: PeerId, isCertain: boolean): void {
-    const id = peer.toString()
-    this.network.peer(peer).endStreams(isCertain ? new ConnectionLostError('it left the ring') : new PeerUnreachableError(id, 'it was given up'))
+  #lose (id: string, how: 'leave' | 'ended' | 'fail'): void {
+    const reason = how === 'fail' ? new PeerUnreachableError(id, 'it was given up') : new ConnectionLostError('it left the ring')
+    if (how === 'ended') this.network.peer(id).ended(reason)
+    else this.network.peer(id).endStreams(reason)
     this.coherence.onLost(id)
   }
 

@@ -2,7 +2,7 @@
 
 import { NotStartedError, TimeoutError } from '@libp2p/interface'
 import { within } from '../clock.js'
-import { CONNECT_PAUSE, CONNECT_TIMEOUT, MAX_PENDING_REQUESTS } from '../constants.js'
+import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf } from '../errors.js'
 import { LeakyCount } from '../limits.js'
 import { RATES } from '../wire/messages.js'
@@ -34,6 +34,8 @@ export interface LinkEvents {
   onOpen: () => void
   /** No stream could be opened. @param since - {@link Clock.now} when the attempt began @param isRefused - the peer's host refused a connection, and no other member hears the peer */
   onFailed: (since: number, isRefused: boolean) => void
+  /** The peer's node runs, and takes no streams for requests. */
+  onUnserved: (err: Error) => void
   /** The stream has ended. @param contactAt - when its newest answered request was sent @param via - the member that relayed it */
   onEnd: (reason: Error, contactAt: number | undefined, via: string | undefined) => void
   /** The peer was silent for too long; its stream is closed. */
@@ -50,7 +52,7 @@ const SHARE = 0.25
 
 type State =
   | { name: 'opening', requester: Promise<Requester>, waiting: number, giveUp: (reason: Error) => void }
-  | { name: 'failed', error: Error }
+  | { name: 'failed', error: Error, hasEnded: boolean }
 
 export class Link {
   /** The asking end of the stream, where there is one. */
@@ -125,7 +127,7 @@ export class Link {
 
   /** While this tries a peer that was given up, gets to it still fail at once: their callers are better served by another member than by waiting. */
   #reach (): Promise<Requester> {
-    if (this.#state?.name !== 'failed') return this.requester()
+    if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
     if (this.#mayOpenNone && this.#reaching === undefined) return Promise.reject(this.#endedTooMany())
     const isWanted = (): boolean => this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
     this.#reaching ??= this.#connect(isWanted).finally(() => { this.#reaching = undefined })
@@ -152,12 +154,21 @@ export class Link {
 
   /** Ends the stream, also one that is being opened, and opens no other one for `timeout`, unless the peer is connected again. */
   avoid (reason: Error): void {
+    this.#shut(reason, false)
+  }
+
+  /** The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until no lease is left that they could be about, or the peer is back. */
+  ended (reason: Error): void {
+    this.#shut(reason, true)
+  }
+
+  #shut (reason: Error, hasEnded: boolean): void {
     const { open } = this
     const state = this.#state
-    const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason)
+    const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason, hasEnded)
     // set the state first: the requests rejected below must see it, and the closed stream must not count as the current one
-    this.#fail(error, this.#settings.timeout)
-    open?.close(reason)
+    this.#fail(error, hasEnded ? LEASE : this.#settings.timeout, hasEnded)
+    open?.close(hasEnded ? error : reason)
     if (state?.name === 'opening') state.giveUp(error)
   }
 
@@ -174,8 +185,8 @@ export class Link {
   }
 
   /** Makes requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
-  #fail (error: Error, ms: number): void {
-    const failed: State = { name: 'failed', error }
+  #fail (error: Error, ms: number, hasEnded = false): void {
+    const failed: State = { name: 'failed', error, hasEnded }
     this.open = undefined
     this.#state = failed
     this.#settings.clock.setTimeout(() => { if (this.#state === failed) this.#state = undefined }, ms)
@@ -224,6 +235,7 @@ export class Link {
     } catch (err) {
       const refused = isRefusal(err)
       this.#events.onFailed(start, refused)
+      if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.#events.onUnserved(err)
       const error = new PeerUnreachableError(this.#peer.toString(), messageOf(err), err, refused)
       // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
       if (isWanted()) this.#fail(error, clock.now() - start < patience ? CONNECT_PAUSE : timeout)

@@ -243,6 +243,9 @@ export class Network implements Others {
 
 // One other process: the streams between it and this node, the contact that they prove, and what it may ask for. The only way to talk to it.
 
+/** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
+const CLOSING_TIME = 200
+
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings {
   dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect'> & Partial<Pick<Dialler, 'isCrowded'>>
@@ -276,6 +279,8 @@ export class Peer implements Other {
   #triedAt = -Infinity
   /** Whether the peer's host refused that attempt. */
   #wasRefused = false
+  /** Set while the peer's last word as a member is a goodbye. Resolves when the peer has {@link ended}. */
+  #leaving: PromiseWithResolvers<void> | undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
   #largeAgainAt = 0
   /** Bytes that wait for the peer on a connection that sends small packets. */
@@ -291,6 +296,7 @@ export class Peer implements Other {
         settings.onStream(this)
       },
       onFailed: (since, isRefused) => { this.#tried(since, isRefused) },
+      onUnserved: err => { if (this.#leaving !== undefined) this.ended(err) },
       onEnd: (reason, contactAt, via) => {
         // see lastContact
         if (contactAt !== undefined && this.#activeAt !== -Infinity) this.#heard(contactAt)
@@ -337,8 +343,14 @@ export class Peer implements Other {
       throw answer.toError(group, key, this.peerId)
     }
     const onceMore = async (err: unknown): Promise<A> => {
-      if (!this.#settings.isStarted || !(err instanceof ConnectionLostError)) throw err
-      return read(await (await requester()).call(message, question))
+      try {
+        if (!this.#settings.isStarted || !(err instanceof ConnectionLostError)) throw err
+        return read(await (await requester()).call(message, question))
+      } catch (failure) {
+        // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need not pause and ask again
+        if (this.#leaving !== undefined) await within(this.#settings.clock, CLOSING_TIME, this.#leaving.promise, () => {})
+        throw failure
+      }
     }
     const { open } = this.#link
     const answer = open === undefined || this.#largeAgainAt > 0 ? requester().then(requester => requester.call(message, question)) : open.call(message, question)
@@ -446,7 +458,7 @@ export class Peer implements Other {
     return at === -Infinity ? undefined : at
   }
 
-  /** The last attempt to reach the peer was refused by its host, and the peer has not been heard since that attempt began. */
+  /** The peer has {@link ended}, or its host refused the last attempt to reach it; and it has not been heard since. */
   get isGone (): boolean {
     return this.#wasRefused && this.#triedAt >= (this.lastContact ?? -Infinity)
   }
@@ -509,7 +521,25 @@ export class Peer implements Other {
 
   /** The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening is on a new connection. */
   disconnected (reason: Error): void {
-    if (this.#link.via === undefined) this.#link.open?.close(reason)
+    if (this.#leaving !== undefined) this.ended(reason)
+    else if (this.#link.via === undefined) this.#link.open?.close(reason)
+  }
+
+  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves answers its callers until it closes its connections, or takes no streams any more: then it has {@link ended}. */
+  setLeaving (isLeaving: boolean): void {
+    this.#leaving = isLeaving ? Promise.withResolvers() : undefined
+  }
+
+  /**
+   * The peer has stopped for certain, and its copies are gone with it. So its lease ends now. Otherwise each removal of the next seconds would dial
+   * it, and ask all members about it; and where its address has vanished, as that of a container does, each removal would wait for the end of the lease.
+   */
+  ended (reason: Error): void {
+    this.#leaving?.resolve()
+    this.#link.ended(reason)
+    this.#endOwn(reason)
+    this.#countedAt = -Infinity
+    this.#tried(this.#settings.clock.now(), true)
   }
 
   /** Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals. */

@@ -29,6 +29,8 @@ export interface Weather {
 }
 
 export class SimNetwork {
+  /** Nobody answers at the address of a process that has ended, as with containers. Otherwise its host refuses. */
+  doAddressesVanish = false
   readonly scheduler: Scheduler
   /** Processes that run, frozen ones included, by id. */
   readonly processes = new Map<string, SimNode>()
@@ -184,7 +186,7 @@ export class SimNetwork {
     this.scheduler.after(this.delay(), () => {
       const there = this.processes.get(id)
       const firewall = this.#apart.get(pairOf(from.id, id))
-      if (this.isCutBetween(from.id, id) || firewall === 'drops') return
+      if (this.isCutBetween(from.id, id) || firewall === 'drops' || (there === undefined && this.doAddressesVanish)) return
       if (there === undefined || firewall === 'refuses') {
         this.scheduler.after(this.delay(), () => { settle(() => { reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })) }) }, from)
         return

@@ -1,0 +1,70 @@
+// In virtual time: removals reach a member for as long as it answers its callers, and none waits for it once it has stopped.
+
+import { expect } from 'chai'
+import { sayGoodbye } from '../../src/cluster/ring-core.js'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
+import type { SimNode } from '../support/sim/sim-node.js'
+
+/** Several round trips, and far less than a lease. */
+const MOMENT = 100
+
+interface Story { cluster: CalmCluster, owner: SimNode, third: SimNode, going: SimNode, key: string }
+
+/** The member that will go has a copy of `key`. */
+async function start (): Promise<Story> {
+  const cluster = new CalmCluster(1)
+  const [owner, third, going] = cluster.nodes
+  cluster.start(owner, third, going)
+  await cluster.run(SETTLED)
+  const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
+  await cluster.done(going.group.get(key))
+  return { cluster, owner, third, going, key }
+}
+
+/** Once its connections have closed, its address answers nothing any more, as that of a container which was taken away. */
+async function vanish ({ cluster, owner, third, going }: Story): Promise<void> {
+  await cluster.run(SETTLED, () => [owner, third].every(({ core, transport }) => !core.view.has(going.id) && transport.connectionTo(going.id) === undefined))
+  cluster.cut([owner, third], [going])
+}
+
+async function timeOf ({ cluster }: Story, work: Promise<unknown>): Promise<number> {
+  const begin = cluster.now
+  await cluster.done(work)
+  return cluster.now - begin
+}
+
+describe('a removal', () => {
+  it('does not wait for a member that has left', async () => {
+    const story = await start()
+    await story.cluster.done(story.going.leave())
+    await vanish(story)
+    expect(await timeOf(story, story.third.group.remove(story.key))).to.be.below(MOMENT)
+    expect(await timeOf(story, story.third.group.clear())).to.be.below(MOMENT)
+  })
+
+  it('nor for one that was killed, once it is found dead', async () => {
+    const story = await start()
+    story.going.crash()
+    await vanish(story)
+    expect(await timeOf(story, story.third.group.remove(story.key))).to.be.below(MOMENT)
+  })
+
+  it('nor for one that stops while it is being told', async () => {
+    const story = await start()
+    await story.cluster.done(sayGoodbye(story.going.membership, story.going.clock))
+    const removing = story.owner.group.remove(story.key)
+    story.going.stop()
+    await vanish(story)
+    expect(await timeOf(story, removing)).to.be.below(MOMENT)
+  })
+
+  it('reaches a member that has said goodbye, and still answers its callers', async () => {
+    const { cluster, owner, going, key } = await start()
+    await cluster.done(sayGoodbye(going.membership, going.clock))
+    await cluster.run(MOMENT)
+    await cluster.done(going.group.get(key))
+    expect(going.group.peek(key)).not.to.equal(undefined)
+    await cluster.done(owner.group.remove(key))
+    expect(going.group.peek(key)).to.equal(undefined)
+  })
+})
