@@ -30,6 +30,8 @@ export interface EntryStoreInit {
   hasNews?: boolean
   /** Milliseconds after its ttl for which a value may still be served. @default without end */
   usableFor?: () => number
+  /** Called with each change of {@link EntryStore.bytes}. */
+  onBytes?: (added: number) => void
   /** Called for each entry that was dropped to make room. */
   onEvict: (key: string, freshUntil: number) => void
 }
@@ -74,6 +76,7 @@ export class EntryStore<V> implements Home {
   readonly #arena: Arena
   readonly #maxItems: number
   readonly #onEvict: (key: string, freshUntil: number) => void
+  readonly #onBytes: (added: number) => void
   readonly #keys: PackedKeys
   readonly #index: KeyIndex
   readonly #tags = new TagIndex()
@@ -92,7 +95,7 @@ export class EntryStore<V> implements Home {
   /** By slot: the serial, plus one, of the entry that this member's heir has received; see {@link bequeathed}. */
   #bequeathed = new Uint32Array(0)
 
-  constructor ({ arena, time, maxItems = Infinity, hasNews = false, usableFor = () => Infinity, onEvict }: EntryStoreInit) {
+  constructor ({ arena, time, maxItems = Infinity, hasNews = false, usableFor = () => Infinity, onBytes = () => {}, onEvict }: EntryStoreInit) {
     this.#usableFor = usableFor
     this.#departed = hasNews ? new Departed() : undefined
     this.#slots = new Slots(time, this.#departed)
@@ -101,6 +104,7 @@ export class EntryStore<V> implements Home {
     this.#index = new KeyIndex(this.#keys)
     this.#maxItems = maxItems
     this.#onEvict = onEvict
+    this.#onBytes = onBytes
   }
 
   get items (): number {
@@ -327,21 +331,30 @@ export class EntryStore<V> implements Home {
    * @param key - must not be in the store
    * @param isDear - the value was slow to load, so it is kept as if it had been used often
    */
-  add (key: string, entry: Entry<V>, since: number, isDear = false): void {
-    const { bytes, tags, demand } = entry
+  add (key: string, entry: Entry<V>, since: number, isDear = false, cost = entry.cost(key)): void {
+    const { demand } = entry
+    const slot = this.addBytes(key, entry.bytes, entry.tags, entry.freshUntil, entry.lease, since, cost, isDear)
+    if (demand !== undefined) {
+      this.#slots.demandCount[slot] = demand.count
+      this.#slots.demandWhen[slot] = demand.when
+    }
+    entry.livesIn(this, slot, this.serialOf(slot))
+  }
+
+  /** As {@link add}, for a value that no reader waits for. @returns its slot */
+  addBytes (key: string, bytes: Uint8Array, tags: readonly string[], freshUntil: number, lease: Lease | undefined, since: number, cost: number, isDear = false): number {
     const address = this.#arena.store(bytes)
-    const slot = this.#takeSlot(key, since, costOf(key, entry), tags, isDear)
+    const slot = this.#takeSlot(key, since, Math.min(MAX_COST, cost), tags, isDear)
     const slots = this.#slots
-    if (entry.lease !== undefined) this.#guests++
+    if (lease !== undefined) this.#guests++
     slots.address[slot] = address ?? NOWHERE
     slots.length[slot] = bytes.byteLength
     put(slots.buffer, slot, address === undefined ? ownBytes(bytes) : undefined)
-    put(slots.lease, slot, entry.lease)
-    slots.freshUntil[slot] = entry.freshUntil
-    slots.demandCount[slot] = demand?.count ?? 0
-    slots.demandWhen[slot] = demand?.when ?? 0
-    entry.livesIn(this, slot, this.serialOf(slot))
+    put(slots.lease, slot, lease)
+    slots.freshUntil[slot] = freshUntil
+    slots.demandCount[slot] = slots.demandWhen[slot] = 0
     while (this.#index.size > this.#maxItems) this.evictOldest()
+    return slot
   }
 
   /** Allocates a slot for a key that is not in the store, and counts its cost. The caller fills in the value. */
@@ -369,13 +382,14 @@ export class EntryStore<V> implements Home {
     const slot = this.#index.find(key)
     if (slot === undefined || this.#slots.reader[slot] !== entry) return false
     const before = this.#slots.cost[slot] ?? 0
-    const cost = this.#slots.cost[slot] = costOf(key, entry)
+    const cost = this.#slots.cost[slot] = Math.min(MAX_COST, entry.cost(key))
     this.#count(slot, cost - before)
     return true
   }
 
   #count (slot: number, bytes: number): void {
     this.#bytes += bytes
+    this.#onBytes(bytes)
     if (this.#slots.isNew(slot)) this.#newBytes += bytes
   }
 
@@ -658,6 +672,7 @@ export class EntryStore<V> implements Home {
     for (let slot = 0; slot < this.#index.slots; slot++) if (this.#index.has(slot)) this.#empty(slot, items, false)
     this.#readers.clear()
     this.#tags.clear()
+    this.#onBytes(-this.#bytes)
     this.#bytes = this.#newBytes = this.#guests = 0
   }
 
@@ -732,10 +747,6 @@ function slotsByOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates
     lot[counts[number] = counts[number] as number - 1] = slots[i] as number
   }
   return new Map(Array.from(numbers, ([owner, number]) => [owner, lots[number] as Int32Array]))
-}
-
-function costOf<V> (key: string, entry: Entry<V>): number {
-  return Math.min(MAX_COST, entry.cost(key))
 }
 
 /** Returns bytes that fill their buffer, copying if needed: encoders and the network hand out views, which keep larger buffers alive. */

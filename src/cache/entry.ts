@@ -322,7 +322,7 @@ const TAG_BYTES = 300
  *
  * and where the key is not in the arena, HEAP_FACTOR · (UNPACKED_KEY_BYTES + 2 · key length) instead of its slot.
  */
-function entryCost (key: string, length: number, tags: readonly string[]): number {
+export function entryCost (key: string, length: number, tags: readonly string[]): number {
   let heap = 0
   for (const tag of tags) heap += TAG_BYTES + tag.length * 2
   const keyBytes = isPackable(key) ? slotBytes(key.length) : HEAP_FACTOR * (UNPACKED_KEY_BYTES + key.length * 2)

@@ -66,8 +66,9 @@ export class Estate {
   given (places: readonly number[], refused: readonly number[]): { count: number, bytes: number } {
     const missing = new Set(refused)
     let [count, bytes] = [0, 0]
-    for (const [i, place] of places.entries()) {
+    for (let i = 0; i < places.length; i++) {
       if (missing.has(i)) continue
+      const place = places[i] as number
       count++
       bytes += this.#store.bequeathed(this.#slots[place] as number, this.#serials[place] as number)
     }

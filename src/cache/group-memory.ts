@@ -11,7 +11,7 @@
 import { MAX_STAND_INS, STAND_IN_TTL } from '../constants.js'
 import { Arena } from './arena.js'
 import { EntryStore, ownBytes } from './entry-store.js'
-import { Entry, decodedForOne, shareable } from './entry.js'
+import { Entry, decodedForOne, entryCost, shareable } from './entry.js'
 import { HeirLease, MovedLease } from './lease.js'
 import type { Clock } from '../clock.js'
 import type { Estate } from './estate.js'
@@ -71,13 +71,15 @@ export class GroupMemory<V> implements Tenant {
   evictions = 0
   readonly #clock: Clock
   #maxBytes = 0
+  #allBytes = 0
   #hotTtl = 0
   #mostHot = 0
   #codec: Codec<V>
   #isCloned = false
   #ownTops: 'none' | 'light' | 'all' = 'none'
   #staleTimes: StaleTimes<V>
-  readonly #node: NodeMemory | undefined
+  /** Undefined once the group is closed. */
+  #node: NodeMemory | undefined
   readonly #time: { uses: number }
   #arena: Arena
   #main!: EntryStore<V>
@@ -117,6 +119,7 @@ export class GroupMemory<V> implements Tenant {
   /** See {@link Tenant.beginAnew}. */
   beginAnew (arena: Arena): void {
     this.#arena = arena
+    this.#onBytes(-this.#allBytes)
     this.#fates = new Map()
     this.#makeStores()
     if (this.#hot !== undefined) this.#hot = this.#makeHot()
@@ -124,7 +127,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #makeStores (): void {
-    const shared = { arena: this.#arena, time: this.#time }
+    const shared = { arena: this.#arena, time: this.#time, onBytes: this.#onBytes }
     const own = (): EntryStore<V> => new EntryStore({
       ...shared,
       hasNews: true,
@@ -142,7 +145,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #makeHot (): EntryStore<V> {
-    return new EntryStore({ arena: this.#arena, time: this.#time, maxItems: this.#mostHot, onEvict: () => { this.evictions++ } })
+    return new EntryStore({ arena: this.#arena, time: this.#time, onBytes: this.#onBytes, maxItems: this.#mostHot, onEvict: () => { this.evictions++ } })
   }
 
   /** Applies new settings. This member's own values stay; hot copies are dropped. */
@@ -176,6 +179,7 @@ export class GroupMemory<V> implements Tenant {
   close (): void {
     this.clear()
     this.#node?.delete(this)
+    this.#node = undefined
   }
 
   get capacity (): number {
@@ -192,7 +196,13 @@ export class GroupMemory<V> implements Tenant {
   }
 
   get allBytes (): number {
-    return this.bytes + this.hotBytes + this.secondBytes + this.#heirlooms.bytes + this.#handedOver.bytes
+    return this.#allBytes
+  }
+
+  /** Keeps the sums of this group and of the node, which each stored value is compared with. */
+  readonly #onBytes = (bytes: number): void => {
+    this.#allBytes += bytes
+    if (this.#node !== undefined) this.#node.bytes += bytes
   }
 
   get newExcess (): number { return this.#main.newExcess }
@@ -239,8 +249,14 @@ export class GroupMemory<V> implements Tenant {
 
   /** A fresh value that this member owns and may answer with. */
   owned (key: string, now: number): Entry<V> | undefined {
-    const entry = this.#ownedOfAnyAge(key, now)
-    return entry?.isFresh(now) === true ? entry : undefined
+    const entry = this.#ownedOfAnyAge(key)
+    return entry !== undefined && now < entry.freshUntil ? entry : undefined
+  }
+
+  /** {@link owned} or else {@link stale}, with one look-up. */
+  ownedOrStale (key: string, now: number): Entry<V> | undefined {
+    const entry = this.#ownedOfAnyAge(key)
+    return entry !== undefined && (now < entry.freshUntil || now < entry.freshUntil + this.#staleTimes.whileRevalidate(entry)) ? entry : undefined
   }
 
   /** Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without creating an entry. @param isOwner - the asker owns the key now @returns whether there is a value and `found` accepted it */
@@ -306,6 +322,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #storeOfGuest (key: string, owner: string | undefined): EntryStore<V> | undefined {
+    if (this.#seconds.items + this.#main.guests === 0) return undefined
     return [this.#seconds, this.#main].find(store => {
       const lease = store.leaseOf(key)
       return lease !== undefined && (owner === undefined || lease.peer === owner)
@@ -359,10 +376,8 @@ export class GroupMemory<V> implements Tenant {
 
   /** What this member has of a key: a fresh value of its own, an old one that may still be served, or a copy. */
   find (key: string, now: number): { where: 'main' | 'stale' | 'hot', entry: Entry<V> } | undefined {
-    let entry = this.owned(key, now)
-    if (entry !== undefined) return { where: 'main', entry }
-    entry = this.stale(key, now)
-    if (entry !== undefined) return { where: 'stale', entry }
+    let entry = this.ownedOrStale(key, now)
+    if (entry !== undefined) return { where: now < entry.freshUntil ? 'main' : 'stale', entry }
     entry = this.copy(key, now)
     return entry === undefined ? undefined : { where: 'hot', entry }
   }
@@ -492,15 +507,14 @@ export class GroupMemory<V> implements Tenant {
     store.delete(key)
     if ((!this.#keepsSeconds && !isHeir) || ttl <= 0) return
     const now = this.#clock.now()
-    const entry = new Entry<V>(bytes, tags, now + ttl, bond)
-    const cost = entry.cost(key)
+    const cost = entryCost(key, bytes.byteLength, tags)
     while (this.allBytes + cost > this.#maxBytes) {
       if (this.#seconds.items === 0) return
       this.#seconds.evictOldest()
     }
     if (this.#node?.makeRoom(cost, 0) === false) return
     this.#time.uses++
-    store.add(key, entry, now - age)
+    store.addBytes(key, bytes, tags, now + ttl, bond, now - age, cost)
   }
 
   // ---- forgetting ----
@@ -563,7 +577,8 @@ export class GroupMemory<V> implements Tenant {
         return heir === undefined ? undefined : fateOf(heir, lease)
       }
     }
-    let hasInherited = this.#inherit(byPlace)
+    // an heirloom's fate is the same for every owner but its sender, which owns nothing once it has an heir
+    let hasInherited = this.#inherit({ ...byOwner, ofAll: lease => ring.heirs.get(lease?.peer ?? '') === ring.self ? byOwner.ofAll(lease) : undefined })
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
       const inherited = store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace)
@@ -597,16 +612,15 @@ export class GroupMemory<V> implements Tenant {
     for (const key of this.#seconds.keys()) if (!isSecond(key)) this.#seconds.delete(key)
   }
 
-  #ownedOfAnyAge (key: string, now: number): Entry<V> | undefined {
+  /** A value that is too old to serve stays stored, for the caller that renews it. */
+  #ownedOfAnyAge (key: string): Entry<V> | undefined {
     const entry = this.#main.get(key)
-    if (entry === undefined || entry.lease !== undefined) return undefined
-    // a value that is too old to serve stays stored, for the caller that renews it
-    return now < entry.freshUntil || now < entry.freshUntil + this.#staleTimes.longest(entry) ? entry : undefined
+    return entry?.lease === undefined ? entry : undefined
   }
 
   #ownedOld (key: string, now: number, within: (entry: Entry<V>) => number): Entry<V> | undefined {
     if (this.#staleTimes.isNone) return undefined
-    const entry = this.#ownedOfAnyAge(key, now)
+    const entry = this.#ownedOfAnyAge(key)
     return entry !== undefined && now >= entry.freshUntil && now < entry.freshUntil + within(entry) ? entry : undefined
   }
 
@@ -617,7 +631,7 @@ export class GroupMemory<V> implements Tenant {
     if (cost > this.capacity) return
     this.#time.uses++
     this.#makeRoom(cost)
-    store.add(key, entry, since, isDear)
+    store.add(key, entry, since, isDear, cost)
   }
 
   /** Whether a value took so much longer to load than others do that it is worth more room. */

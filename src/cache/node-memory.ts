@@ -7,8 +7,6 @@ export type Going = 'copies' | 'new' | 'others'
 
 /** A group, as NodeMemory sees it. */
 export interface Tenant {
-  /** Bytes in all of the group's stores. */
-  readonly allBytes: number
   /** Bytes that new entries take beyond their share; below 0 = they have room left. */
   readonly newExcess: number
   /** Bytes that hot copies take beyond their share. */
@@ -29,6 +27,8 @@ export class NodeMemory {
   arena: Arena
   /** Counts up with each value that is stored: a clock that costs a hit nothing. */
   uses = 0
+  /** Bytes of all groups, which keep this sum up to date. */
+  bytes = 0
   readonly #tenants = new Set<Tenant>()
   readonly #given: number | undefined
   readonly #available: number
@@ -48,12 +48,6 @@ export class NodeMemory {
 
   get maxBytes (): number {
     return this.#given ?? Math.max(Math.floor(this.#available * SHARE), this.#allReserved)
-  }
-
-  get bytes (): number {
-    let sum = 0
-    for (const { allBytes } of this.#tenants) sum += allBytes
-    return sum
   }
 
   /** Records a group's own `maxBytes`; 0 = it has none. The default limit grows to cover the sum. */

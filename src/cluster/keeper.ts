@@ -99,8 +99,8 @@ export class Keeper {
     const told = new Set(heard)
     const isHeard = (ticket: Ticket): boolean => told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
     const isCurrent = ({ key, tags }: SentValue): boolean => isOwner ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags) : takeOverCheck.isUpToDate(isHeard, group, key, tags)
-    const current = values.map(isCurrent)
-    const mayAsk = !isOwner && now >= (known.asked?.askedAt ?? -Infinity) + MISSED_MARGIN
+    const current = !isOwner && takeOverCheck.areAllUpToDate(group) ? new Array<boolean>(values.length).fill(true) : values.map(isCurrent)
+    const mayAsk = !isOwner && current.includes(false) && now >= (known.asked?.askedAt ?? -Infinity) + MISSED_MARGIN
     if (mayAsk && values.some(({ key, tags }, i) => current[i] === false && takeOverCheck.mayBeCut(group, key, tags))) return this.#ask(from, known, heard)
     const isHeir = !isOwner && inheritsFrom(from)
     const isTaken = (value: SentValue): boolean => {
@@ -109,7 +109,8 @@ export class Keeper {
       known.hasCopies = true
       return true
     }
-    const refused = values.flatMap((value, i) => current[i] === true && isTaken(value) ? [] : i)
+    const refused: number[] = []
+    for (let i = 0; i < values.length; i++) if (current[i] !== true || !isTaken(values[i] as SentValue)) refused.push(i)
     const answer = { bond: nextNumber(known, heard), isKept: true, hasOthers: true, refused }
     return isOwner && refused.length > 0 ? this.#adopt(from, server, refused.map(i => (values[i] as SentValue).key), answer) : answer
   }

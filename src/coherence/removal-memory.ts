@@ -10,6 +10,8 @@ import type { Clock } from '../clock.js'
 import type { Announced, Removal, Ticket } from '../wire/removal.js'
 
 const FIRST_SIZE = 64
+/** Enough that the groups of one application seldom share a cell. */
+const GROUP_CELLS = 256
 /** The note number that means "no note". */
 const NONE = -1
 const NO_TICKETS: readonly Ticket[] = []
@@ -130,9 +132,12 @@ export class RecentRemovals {
   #notes = 0
   /** The latest time of any note that was overwritten. */
   #overwrittenUntil = -Infinity
+  /** When a removal in a group was last under way here, by the hash of its name. Groups may share a cell. */
+  readonly #groupAt = new Float64Array(GROUP_CELLS).fill(-Infinity)
 
   /** To be called when a removal begins here, and when this node has done its part. */
   note (removal: Removal, ticket: Ticket, now: number): void {
+    this.#groupAt[hash32(removal.group) % GROUP_CELLS] = now
     switch (removal.kind) {
       case 'all': this.#note(all(removal.group), ticket, now); break
       case 'tag': this.#note(one('tag', removal.group, removal.tag), ticket, now); break
@@ -156,6 +161,11 @@ export class RecentRemovals {
   lastOf (group: string, key: string, tags: readonly string[]): number {
     const slots = numbersOf(group, key, tags).map(number => this.#at.find(number))
     return Math.max(-Infinity, ...slots.map(slot => slot === undefined ? -Infinity : this.#at.at(slot)))
+  }
+
+  /** Whether this node is certain that nothing of a group was removed since that time. */
+  isUntouched (group: string, since: number): boolean {
+    return this.knowsSince(since) && (this.#groupAt[hash32(group) % GROUP_CELLS] as number) < since
   }
 
   /** Whether this node knows all removals since that time. */

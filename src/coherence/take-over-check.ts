@@ -118,6 +118,11 @@ export class TakeOverCheck {
     return this.#init.recent.knowsSince(this.#lately) && this.#heardLately(group, key, tags).every(isHeard)
   }
 
+  /** Whether {@link isUpToDate} holds for every value of a group. That spares an heir six hashes for each value that it takes in. */
+  areAllUpToDate (group: string): boolean {
+    return this.#init.recent.isUntouched(group, this.#lately)
+  }
+
   /** Whether a former owner's value is newer than all its removals that this node knows of. @param isHeard - whether the former owner had heard of a removal before it sent the value */
   hasOutlived (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     const { recent, clock } = this.#init

@@ -20,6 +20,26 @@ describe('the memory of all groups of a process', () => {
     expect(memory.maxBytes).to.equal(128 * MIB)
   })
 
+  it('is the sum of what its groups hold, whatever they store, decode and drop', () => {
+    const node = new NodeMemory(MIB, MIB)
+    const init = { clock: new FakeClock(), node, maxBytes: MIB, codec: { ...bytes(), decode: (encoded: Uint8Array) => encoded.slice() }, staleWhileRevalidate: 0, staleIfError: 0, hot: { maxItems: 5, ttl: Infinity } }
+    const [one, other] = [new GroupMemory(init), new GroupMemory(init)]
+    const steps = [
+      () => { for (let i = 0; i < 2_000; i++) (i % 2 === 0 ? one : other).storeOwned(`k${i}`, content(1_000), KEEP) },
+      () => { for (let i = 0; i < 9; i++) one.storeCopy(`c${i}`, content(100), underLease()) },
+      () => { for (let i = 0; i < 9; i++) one.decode('c8', one.copy('c8', 0) ?? expect.fail('c8 is gone')) },
+      () => { other.remove(other.keysFrom(0, '').keys[0] as string) },
+      () => { one.configure(init) },
+      () => { one.clear() },
+      () => { other.close() }
+    ]
+    for (const step of steps) {
+      const before = node.bytes
+      step()
+      expect(node.bytes).to.equal(one.bytes + one.hotBytes + other.bytes).and.not.equal(before)
+    }
+  })
+
   it('is emptied at once, leaves readers what they have in hand, and fills again', () => {
     const node = new NodeMemory(MIB, MIB)
     const cache = new GroupMemory({ clock: new FakeClock(), node, maxBytes: MIB, codec: bytes(), staleWhileRevalidate: 0, staleIfError: 0, hot: { maxItems: 1, ttl: Infinity } })

@@ -17,6 +17,22 @@ function start (heard: () => Promise<Announced[] | 'all'>, ...known: Announced[]
   return { recent, network, clock, mayTake: async (key, ...tags) => (await check.of('b', 'g', key, 0, 500))?.(tags) === true }
 }
 
+describe('second copies of a group', () => {
+  it('are up to date all at once only while nothing of that group was removed lately, and nothing was missed', () => {
+    const [clock, recent] = [new FakeClock(), new RecentRemovals()]
+    const check = new TakeOverCheck({ network: new FakeNetwork('me', 'b'), recent, clock, log: fakeLog() })
+    for (const { ticket, removal } of [announced(keys('k')), announced({ kind: 'tag', group: 'g', tag: 't' }), announced({ kind: 'all', group: 'g' })]) {
+      recent.note(removal, ticket, clock.now())
+      clock.jump(MISSED_MARGIN)
+      expect([check.areAllUpToDate('g'), check.areAllUpToDate('other')]).to.deep.equal([false, true])
+      clock.jump(1)
+      expect(check.areAllUpToDate('g')).to.equal(true)
+    }
+    recent.lose(clock.now())
+    expect(check.areAllUpToDate('g')).to.equal(false)
+  })
+})
+
 describe('the value of a former owner', () => {
   const [k, l, tag] = [announced(keys('k')), announced(keys('l')), announced({ kind: 'tag', group: 'g', tag: 't' })]
 
