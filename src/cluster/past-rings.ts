@@ -67,6 +67,12 @@ export class PastRings {
     return this.#present.markOf(group)
   }
 
+  /** Whether the last change only replaced other members on a group's ring: see {@link HashRing.keepsKeys}. */
+  keepsKeys (group: string): boolean {
+    const [before] = this.#past
+    return before !== undefined && this.#present.of(group).keepsKeys(this.#init.self, before.rings.of(group))
+  }
+
   stop (): void {
     this.#past = []
     this.#init.view.readBy = []

@@ -142,7 +142,7 @@ export class Roster {
       const before = new Map(Array.from(groups.keys(), name => [name, this.past.markOf(name)]))
       this.past.changed()
       // a member that joins begins its groups a moment later: until then the others own what they did
-      for (const [name, group] of groups) if (!this.past.isStarted || this.past.markOf(name) !== before.get(name)) group.onRingChange()
+      for (const [name, group] of groups) if (!this.past.isStarted || this.past.markOf(name) !== before.get(name)) group.onRingChange(this.past.keepsKeys(name))
       onRing()
     })
   }

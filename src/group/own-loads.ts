@@ -247,7 +247,7 @@ export class OwnLoads<V> {
 
   /** @param offeredBy - the member that offers the value, when no get waits for it yet. If that member has no value after all, the key is loaded only if a get waits by then */
   async #run (key: string, flight: Flight<Entry<V>>, offeredBy?: string, why: Try = {}): Promise<Entry<V>> {
-    const { cache, loader, peers, clock } = this.#init
+    const { cache, loader, former, peers, clock } = this.#init
     // this member may be asking the others right now whether the second copies of a member that has gone are safe
     if (cache.secondItems > 0 && clock.now() >= peers.standing.until) await peers.regain()
     const owner = peers.owner(key)
@@ -275,12 +275,9 @@ export class OwnLoads<V> {
         const copy = cache.copy(key, clock.now())
         if (copy !== undefined) return copy.apart()
       }
-      const arriving = isStandIn || offeredBy !== undefined ? undefined : this.arrivals.expect([key])
-      const questions = arriving === undefined ? [] : await loader.expect(arriving)
-      flight.throwIfAborted()
-      const arrived = questions.length === 0 ? undefined : cache.owned(key, clock.now())
-      if (arrived !== undefined) return arrived.apart()
-      const moved = questions[0]?.nowhere.has(key) === true ? undefined : await this.#fetchMoved(key, flight, offeredBy)
+      // also waits where nobody is asked: the loader must not run before the flight's first caller has joined it
+      const moved = await (owner === peers.self && !former.mayHold ? undefined : this.#seek(key, flight, isStandIn, offeredBy))
+      if (moved instanceof Entry) return moved
       // the adoption counts as one waiter, unless it has timed out; after a removal there may be another flight, with an adoption of its own
       if (moved === undefined && offeredBy !== undefined && flight.waiters === Number(this.#adoptions.get(key)?.flight === flight)) {
         // abort in this tick, so that no get joins the flight any more
@@ -341,12 +338,17 @@ export class OwnLoads<V> {
     return (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined
   }
 
-  /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. */
-  async #fetchMoved (key: string, flight: Flight<Entry<V>>, offeredBy?: string): Promise<Loaded | undefined> {
-    const { former, peers } = this.#init
+  /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. @returns an entry if the value came with others, and is stored already */
+  async #seek (key: string, flight: Flight<Entry<V>>, isStandIn: boolean, offeredBy?: string): Promise<Entry<V> | Loaded | undefined> {
+    const { cache, clock, former, loader, peers } = this.#init
+    const arriving = isStandIn || offeredBy !== undefined ? undefined : this.arrivals.expect([key])
+    const questions = arriving === undefined ? [] : await loader.expect(arriving)
+    flight.throwIfAborted()
+    const arrived = questions.length === 0 ? undefined : cache.owned(key, clock.now())
+    if (arrived !== undefined || questions[0]?.nowhere.has(key) === true) return arrived?.apart()
     const fetching = peers.isOwner(key) ? former.fetch(key, FIRST_MOVED, flight, offeredBy) : former.fetchSecond(key, flight)
     if (fetching === undefined) return undefined
-    const moved = await this.#init.loader.expect(fetching)
+    const moved = await loader.expect(fetching)
     flight.throwIfAborted()
     if (moved !== undefined) this.takenOver++
     return moved

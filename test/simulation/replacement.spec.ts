@@ -1,6 +1,7 @@
 // In virtual time: a process that starts before another one stops takes over what that one had, and nothing else moves.
 
 import { expect } from 'chai'
+import { TAKE_OVER_WINDOW } from '../../src/constants.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -49,6 +50,21 @@ describe('a process that starts', () => {
       expect(count(ownersOf(first as SimNode), fresh)).to.be.greaterThan(0)
     }
   })
+
+  for (const [when, ms] of [['lately', A_WHILE], ['long ago', TAKE_OVER_WINDOW + A_WHILE]] as const) {
+    it(`holds up no load of a member that got its keys ${when}, however slow it is once it has its place`, async () => {
+      const { cluster, old, fresh } = await start(7, ms)
+      const [leaving, staying] = old as [SimNode, SimNode]
+      await cluster.done(leaving.leave())
+      cluster.cut([staying], [fresh])
+      const key = KEYS.map(key => `new ${key}`).find(key => staying.core.view.owner(key) === staying.id) as string
+      const loads = cluster.origin.loads.length
+      const getting = staying.group.get(key)
+      await cluster.run(1)
+      expect(cluster.origin.loads).to.have.length(loads + 1)
+      await cluster.done(getting)
+    })
+  }
 
   it('does not wait where somebody dies, whose values are lost', async () => {
     const { cluster, old: [victim, witness], fresh } = await start(5, A_WHILE)
