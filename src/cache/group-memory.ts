@@ -69,6 +69,8 @@ const NEARLY = 0.9
 
 export class GroupMemory<V> implements Tenant {
   evictions = 0
+  /** False once this member has said goodbye: then owners may not wait for its leases. */
+  servesGuests = true
   readonly #clock: Clock
   #maxBytes = 0
   #allBytes = 0
@@ -261,6 +263,7 @@ export class GroupMemory<V> implements Tenant {
 
   /** Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without creating an entry. @param isOwner - the asker owns the key now @returns whether there is a value and `found` accepted it */
   answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
+    if (!this.servesGuests && !isOwner) return false
     return this.#main.answer(key, now, found, isOwner) || this.#handedOver.answer(key, now, found, isOwner) ||
       (isOwner && now < (this.#seconds.leaseOf(key)?.toldUntil ?? -Infinity) && this.#seconds.answer(key, now, found, isOwner))
   }
@@ -289,6 +292,7 @@ export class GroupMemory<V> implements Tenant {
 
   /** A fresh guest that may be served: a hot copy, a stand-in, or a value that this member owned until the ring changed. */
   copy (key: string, now: number): Entry<V> | undefined {
+    if (!this.servesGuests) return undefined
     const copy = freshIn(this.#hot, key, now) ?? freshIn(this.#standIns, key, now)
     if (copy !== undefined || this.#main.guests + this.#handedOver.items === 0) return copy
     const moved = this.#main.get(key) ?? this.#handedOver.get(key)
@@ -322,7 +326,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #storeOfGuest (key: string, owner: string | undefined): EntryStore<V> | undefined {
-    if (this.#seconds.items + this.#main.guests === 0) return undefined
+    if (!this.servesGuests || this.#seconds.items + this.#main.guests === 0) return undefined
     return [this.#seconds, this.#main].find(store => {
       const lease = store.leaseOf(key)
       return lease !== undefined && (owner === undefined || lease.peer === owner)

@@ -299,7 +299,7 @@ export class Cluster {
   async leave (limits: HandOverLimits): Promise<void> {
     if (!this.peers.isOpen || this.#gossip === undefined) return
     await this.handOver(limits)
-    await sayGoodbye(this.#gossip, this.#init.clock)
+    await sayGoodbye({ membership: this.#gossip, core: this.core, clock: this.#init.clock })
     // gets are answered until stop(); only news of other members no longer matters
     this.#withdraw()
   }

@@ -180,10 +180,16 @@ export class RingCore {
   /** From now on gets are answered. */
   open (): void {
     this.view.isOpen = true
+    this.serveGuests(true)
     this.coherence.start()
     this.roster.past.start()
     this.replicator.start()
     this.succession.start()
+  }
+
+  /** Says whether the groups may answer with values that other members own. */
+  serveGuests (mayServe: boolean): void {
+    for (const { memory } of this.#init.groups.values()) memory.servesGuests = mayServe
   }
 
   close (): void {
@@ -303,8 +309,12 @@ export async function handOver ({ membership, core: { succession, replicator }, 
   await replicator.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
 }
 
-/** Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. */
-export async function sayGoodbye (membership: Pick<Membership, 'leave'>, clock: Clock): Promise<void> {
+/**
+ * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value of another owner. Otherwise: 1. it says goodbye; 2. an
+ * owner loses their connection, and takes that for its end; 3. the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
+ */
+export async function sayGoodbye ({ membership, core, clock }: { membership: Pick<Membership, 'leave'>, core: Pick<RingCore, 'serveGuests'>, clock: Clock }): Promise<void> {
+  core.serveGuests(false)
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
 

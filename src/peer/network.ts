@@ -279,7 +279,7 @@ export class Peer implements Other {
   #triedAt = -Infinity
   /** Whether the peer's host refused that attempt. */
   #wasRefused = false
-  /** Set while the peer's last word as a member is a goodbye. Resolves when the peer has {@link ended}. */
+  /** Set from the peer's goodbye until a moment after it has {@link ended}, which resolves it. */
   #leaving: PromiseWithResolvers<void> | undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
   #largeAgainAt = 0
@@ -525,7 +525,7 @@ export class Peer implements Other {
     else if (this.#link.via === undefined) this.#link.open?.close(reason)
   }
 
-  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves answers its callers until it closes its connections, or takes no streams any more: then it has {@link ended}. */
+  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes its connections, or takes no streams any more: one of an earlier release serves its copies until then. */
   setLeaving (isLeaving: boolean): void {
     this.#leaving = isLeaving ? Promise.withResolvers() : undefined
   }
@@ -535,7 +535,10 @@ export class Peer implements Other {
    * it, and ask all members about it; and where its address has vanished, as that of a container does, each removal would wait for the end of the lease.
    */
   ended (reason: Error): void {
-    this.#leaving?.resolve()
+    const leaving = this.#leaving
+    leaving?.resolve()
+    // a process that stops may connect once more. Whoever comes later under its id has not said goodbye
+    if (leaving !== undefined) this.#settings.clock.setTimeout(() => { if (this.#leaving === leaving) this.#leaving = undefined }, CLOSING_TIME)
     this.#link.ended(reason)
     this.#endOwn(reason)
     this.#countedAt = -Infinity
@@ -574,6 +577,8 @@ export class Peer implements Other {
 
   /** Called when the node stops. Rejects all pending requests. */
   stop (reason: Error): void {
+    this.#leaving?.resolve()
+    this.#leaving = undefined
     this.#link.stop(reason)
     this.#endOwn(reason)
   }

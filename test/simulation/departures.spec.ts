@@ -1,4 +1,4 @@
-// In virtual time: removals reach a member for as long as it answers its callers, and none waits for it once it has stopped.
+// In virtual time: no removal waits for a member that has stopped, and a member that stops answers with nothing that was removed.
 
 import { expect } from 'chai'
 import { sayGoodbye } from '../../src/cluster/ring-core.js'
@@ -51,16 +51,27 @@ describe('a removal', () => {
 
   it('nor for one that stops while it is being told', async () => {
     const story = await start()
-    await story.cluster.done(sayGoodbye(story.going.membership, story.going.clock))
+    await story.cluster.done(sayGoodbye(story.going))
     const removing = story.owner.group.remove(story.key)
     story.going.stop()
     await vanish(story)
     expect(await timeOf(story, removing)).to.be.below(MOMENT)
   })
 
-  it('reaches a member that has said goodbye, and still answers its callers', async () => {
+  it('holds at a member that has said goodbye, and does not notice that its connection is lost', async () => {
     const { cluster, owner, going, key } = await start()
-    await cluster.done(sayGoodbye(going.membership, going.clock))
+    await cluster.done(sayGoodbye(going))
+    await cluster.run(MOMENT)
+    await cluster.done(going.group.get(key))
+    cluster.cut([owner], [going])
+    owner.transport.connectionTo(going.id)?.abort()
+    await cluster.done(owner.group.remove(key))
+    expect(going.group.peek(key)).to.equal(undefined)
+  })
+
+  it('reaches a member that serves copies after its goodbye, as earlier releases do', async () => {
+    const { cluster, owner, going, key } = await start()
+    await cluster.done(going.membership.leave())
     await cluster.run(MOMENT)
     await cluster.done(going.group.get(key))
     expect(going.group.peek(key)).not.to.equal(undefined)

@@ -29,7 +29,7 @@ async function withdrawn (): Promise<Withdrawn> {
 
 /** It says goodbye, and its address answers nothing any more, as that of a container which was taken away. */
 async function vanish ({ cluster, staying, leaving }: Withdrawn): Promise<void> {
-  await cluster.done(sayGoodbye(leaving.membership, leaving.clock))
+  await cluster.done(sayGoodbye(leaving))
   cluster.cut([staying], [leaving])
   leaving.stop()
   expect(staying.core.view.has(leaving.id)).to.equal(false)

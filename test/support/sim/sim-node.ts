@@ -221,7 +221,7 @@ export class SimNode implements Host {
   async leave (): Promise<void> {
     const end = this.clock.now() + HAND_OVER_TIMEOUT
     await handOver({ membership: this.membership, core: this.core, clock: this.clock }, { timeout: HAND_OVER_TIMEOUT, maxBytes: Infinity })
-    await sayGoodbye(this.membership, this.clock)
+    await sayGoodbye(this)
     if (this.#kept === undefined || !this.isUp) return this.stop()
     const isCurrent = this.clock.now() < this.core.coherence.standing.until
     const others = this.core.view.others()
