@@ -36,7 +36,7 @@ class Client {
 
   constructor ({ flags }: Parsed, { env, signal }: Shell, token: string | undefined) {
     const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
-    if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url)}`)
+    if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url.replace(/^(\w+:\/\/)?.*@/s, '$1…@'))}`)
     const { username, password } = new URL(url)
     if (username + password !== '') throw new CliError('--url: expected a URL without a user or password, got one with them: give a token with --token-file or GROUPCACHE_TOKEN')
     if (token !== undefined && NOT_IN_HEADERS.test(token)) throw new CliError(`token: ${faultOfToken(token) as string}`)

@@ -71,6 +71,10 @@ describe('the side door', () => {
     const { code, err } = await command(['status'], { GROUPCACHE_URL: `http://joe:hunter2@127.0.0.1:${port}` })
     expect(code).to.not.equal(0)
     expect(err).to.include('without a user or password').and.to.not.include('hunter2')
+    for (const scheme of ['redis://', '']) {
+      const wrong = await command(['status'], { GROUPCACHE_URL: `${scheme}joe:hunter2@127.0.0.1:${port}` })
+      expect(wrong.err).to.include(`got "${scheme}…@127.0.0.1:${port}"`).and.to.not.include('hunter2')
+    }
   })
 
   it('does not say of a value that the service lacks that it expired decades ago', async () => {
