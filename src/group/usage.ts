@@ -1,9 +1,9 @@
 // Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, how long they wait, and how the loads went.
 // Only a sample of the gets is measured, and stands for the rest. See metrics/figures.ts.
 
+import { SLOW_GET, Waits } from '../flight/flights.js'
 import { DroppedValues } from './dropped-values.js'
 import { Outage } from './outage.js'
-import type { WaitCounts } from '../wire/figures.js'
 
 /** The countdown's start while nobody watches: so large that hardly any get calls `look`. */
 const RESTING = 1_000_000_000
@@ -121,68 +121,6 @@ export class HotKeys {
     if (least === undefined) return
     this.#counts.delete(least[0])
     this.#counts.set(id, { group, key, gets: least[1].gets + gets })
-  }
-}
-
-/** Milliseconds that belong to the first bucket. Each bucket goes a quarter further than the one before. */
-const SHORTEST = 0.01
-const PER_DOUBLING = 3
-/** The last bucket is for half a minute and more. */
-const BUCKETS = 66
-/** Milliseconds. A get that takes longer is one that people notice. */
-const SLOW_GET = 1_000
-const FIRST_SLOW = 1 + Math.ceil(PER_DOUBLING * Math.log2(SLOW_GET / SHORTEST))
-/** Every WINDOW milliseconds the sampling rate is set anew, so that about TIMED gets are timed per window. */
-const WINDOW = 100
-const TIMED = 100
-
-/** How long callers waited for what was not in their process's memory: a histogram. */
-export class Waits {
-  readonly #counts = new Float64Array(BUCKETS)
-  #step = 1
-  #left = 0
-  #begun = 0
-  #windowEnd = 0
-
-  /** Called for each timed wait, with the number of waits that it stands for. */
-  onWait: ((ms: number, times: number) => void) | undefined
-
-  /** Counts a wait that begins. @returns whether to time it */
-  countAndSample (now: number): boolean {
-    this.#begun++
-    if (now >= this.#windowEnd) {
-      this.#step = Math.max(1, Math.round(this.#begun / TIMED))
-      this.#begun = 0
-      this.#windowEnd = now + WINDOW
-    }
-    if (--this.#left > 0) return false
-    this.#left = this.#step
-    return true
-  }
-
-  add (ms: number): void {
-    const bucket = Math.min(BUCKETS - 1, Math.max(0, Math.ceil(PER_DOUBLING * Math.log2(ms / SHORTEST))))
-    this.#counts[bucket] = this.#counts[bucket] as number + this.#step
-    this.onWait?.(ms, this.#step)
-  }
-
-  /** How many callers waited for longer than {@link SLOW_GET}. */
-  get slow (): number {
-    let slow = 0
-    for (let bucket = FIRST_SLOW; bucket < BUCKETS; bucket++) slow += this.#counts[bucket] as number
-    return slow
-  }
-
-  /** The buckets that are not empty. */
-  counts (): WaitCounts {
-    const counts: Array<readonly [number, number]> = []
-    for (let bucket = 0; bucket < BUCKETS; bucket++) if (this.#counts[bucket] as number > 0) counts.push([bucket, this.#counts[bucket] as number])
-    return counts
-  }
-
-  /** The upper bound of a bucket, in milliseconds. */
-  static timeOf (bucket: number): number {
-    return SHORTEST * 2 ** (bucket / PER_DOUBLING)
   }
 }
 

@@ -5,8 +5,8 @@
 // and, as the other end wakes up for two bytes, two reads there. Joined, they are one.
 
 import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
-import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
-import { getCiphers } from 'node:crypto'
+import { defaultCrypto } from '@libp2p/noise/crypto'
+import { Cipher } from './cipher.js'
 import { areKeysKept, handshakeKeys } from './handshake-keys.js'
 import { lapsed } from './lapsed.js'
 import type { Introductions } from './introductions.js'
@@ -157,12 +157,12 @@ export class NoiseMessages implements Decoder {
 
 // ---- the cryptography that Noise uses ----
 
-/**
- * Options for every `noise()`. From 1,200 bytes on, Noise encrypts a message with the cipher of `node:crypto`. Bun and Node in FIPS mode
- * lack that cipher: the first large message would end the connection. In these runtimes, Noise's WebAssembly cipher encrypts messages of any size.
- */
-export function noiseInit (ciphers: readonly string[] = getCiphers()): NoiseInit {
-  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = ciphers.includes('chacha20-poly1305') ? defaultCrypto : asCrypto
+/** All nodes of a process share it, so that libsodium is loaded once. */
+let cipher: Cipher | undefined
+
+/** Options for every `noise()`. */
+export function noiseInit (): NoiseInit {
+  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = cipher ??= new Cipher()
   const keys = handshakeKeys(defaultCrypto)
   return { crypto: { ...defaultCrypto, chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt, ...(areKeysKept(keys) ? keys : {}) } }
 }

@@ -1,7 +1,7 @@
 // The "short way" is a fast path between a stream and its socket. A message normally passes four layers: Yamux, Noise, TCP, and Node's own. Each has lists and
 // queues, and notifies the next one by an event; for a small request that takes longer than handling the request. While no layer has anything
 // queued, the short way takes a message through all of them in one step. It writes the usual frames, and leaves each layer in the same state as the usual way.
-// It also knows when the encrypted bytes are no longer needed, and releases them. Small frames of other streams leave together, see SmallFrames.
+// It reuses the memory of encrypted bytes, or releases it. Small frames of other streams leave together, see SmallFrames.
 //
 // libp2p has no option for that. So this file replaces a method of our streams, and some methods of their connections, if their internals are as expected.
 // Otherwise, and whenever a layer has data queued, is paused, or is closing, messages take the usual way.
@@ -9,12 +9,12 @@
 import { Uint8ArrayList } from 'uint8arraylist'
 import { afterPromises, rightAfter } from '../clock.js'
 import { MIN_RELEASED_BYTES, release } from '../tables/release.js'
+import { TAG_BYTES, encryptBorrowed, joined } from './cipher.js'
 import { lapsed } from './lapsed.js'
 import { trafficOf } from './traffic-meters.js'
+import type { BytesOrList } from './cipher.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
-
-type BytesOrList = Uint8Array | Uint8ArrayList
 
 /** The private parts of `@libp2p/utils` 7 that this file relies on. Every layer has them. */
 interface Layer {
@@ -32,16 +32,15 @@ interface Layer {
 }
 
 /** The same for `@libp2p/tcp` 11. */
-interface Tcp extends Layer { socket: Pick<Socket, 'writableLength' | 'listenerCount'> & { write: (bytes: Uint8Array) => boolean } }
+interface Tcp extends Layer { socket: Socket }
 
 /** The same for `@libp2p/noise` 17. */
 interface Noise extends Layer {
   stream: Layer
-  handshake: { encrypt: (plain: BytesOrList) => BytesOrList }
+  handshake: { encrypt: (plain: BytesOrList) => BytesOrList, decrypt: (sealed: BytesOrList) => BytesOrList }
   /** Noise's own decoder returns lists, and has no `isBetween`; see noise.ts for ours. */
   decoder: { decode: (data: Uint8Array) => Iterable<BytesOrList>, isBetween?: boolean }
-  decrypt: (message: BytesOrList) => Uint8ArrayList
-  metrics?: { encryptedPackets: { increment: () => void } } | undefined
+  metrics?: Record<'encryptedPackets' | 'decryptedPackets' | 'decryptErrors', { increment: () => void }> | undefined
 }
 
 /** The same for `@libp2p/yamux` 8. */
@@ -71,10 +70,9 @@ interface Muxer {
 /** Header of a Yamux data frame without flags: 0 · 0 · 0 · 0 · stream u32 · length u32. */
 const HEADER_BYTES = 12
 const ESTABLISHED = 3
-/** Largest payload of a frame that fits into one Noise message, together with its header and the tag of 16 bytes. */
-const MAX_FRAME_BYTES = 65_535 - 16 - HEADER_BYTES
-/** From this size on, Noise encrypts a list part by part, so joining the parts first would be a needless copy. */
-const MIN_PARTS_BYTES = 1_100
+const MAX_MESSAGE_BYTES = 65_535
+/** Largest payload of a frame that fits into one Noise message. */
+const MAX_FRAME_BYTES = MAX_MESSAGE_BYTES - TAG_BYTES - HEADER_BYTES
 
 /** Text for the warning that a dependency's internals have changed. */
 const EFFECT = 'small requests cost up to a third more'
@@ -140,7 +138,7 @@ export function listenShortly (stream: Stream, listener: (message: StreamMessage
 function isKnown (muxer: Partial<Muxer> | undefined, tcp: Partial<Tcp>): muxer is Muxer {
   const noise: Partial<Noise> | undefined = muxer?.maConn
   return noise !== undefined && isLayer(tcp) && isLayer(noise) && noise.stream !== undefined && typeof tcp.socket?.write === 'function' && typeof noise.handshake?.encrypt === 'function' && typeof noise.decoder?.decode === 'function' &&
-    typeof noise.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer.send === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
+    typeof noise.handshake.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer.send === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
 }
 
 function isLayer (layer: Partial<Layer> | undefined): boolean {
@@ -191,10 +189,13 @@ class ShortWay {
     }
     muxer.send = frame => this.#small.send(frame)
     const { onData } = tcp
+    // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another listener on the socket
+    const isCopying = this.#noise.decoder.isBetween !== undefined
     tcp.onData = bytes => {
-      if (this.#isOpen && bytes instanceof Uint8Array && isReadable(tcp) && isReadable(this.#noise)) this.#receive(bytes)
-      else onData.call(tcp, bytes)
+      if (!(bytes instanceof Uint8Array) || !this.#receive(bytes)) onData.call(tcp, bytes)
+      else if (isCopying && tcp.socket.listenerCount('data') === 1) release(bytes)
     }
+    if (isCopying) lendReads(tcp.socket, bytes => this.#receive(bytes))
     return this.#isOpen
   }
 
@@ -229,16 +230,19 @@ class ShortWay {
     this.#small.flush()
     const length = data.byteLength
     if (!this.#isOpen || length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
-    const [noise, tcp] = [this.#noise, this.#tcp]
+    const noise = this.#noise
+    const tcp = this.#tcp
     if (!isWritable(stream) || !isWritable(noise) || !isWritable(tcp)) return undefined
-    const bytes = this.#sealed(stream.streamId, data)
+    const room = spareRoom ?? new MessageRoom()
+    spareRoom = undefined
+    const sealed = room.seal(noise, stream.streamId, data)
     noise.metrics?.encryptedPackets.increment()
     stream.sendWindowCapacity -= length
-    if (tcp.socket.write(bytes)) {
-      // the bytes can be released if the operating system has taken all of them
-      if (length >= MIN_RELEASED_BYTES && tcp.socket.writableLength === 0) release(bytes)
-      return true
-    }
+    // a socket that is behind keeps what it is given, and a short message should not keep a whole room
+    const isCopied = tcp.socket.writableLength > 0
+    const takesMore = tcp.socket.write(isCopied ? Buffer.from(sealed) : sealed)
+    if (isCopied || (takesMore && tcp.socket.writableLength === 0)) spareRoom = room
+    if (takesMore) return true
     // each layer waits until the socket says that it has room
     tcp.writableNeedsDrain = noise.writableNeedsDrain = true
     for (const each of this.#muxer.streams) each.onMuxerNeedsDrain()
@@ -249,46 +253,42 @@ class ShortWay {
     return this.#isOpen && isWritable(stream) && isWritable(this.#noise)
   }
 
-  /** Builds a Yamux data frame, encrypts it as one Noise message, and prefixes the length. */
-  #sealed (streamId: number, data: BytesOrList): Uint8Array {
-    const { byteLength } = data
-    const isJoined = byteLength < MIN_PARTS_BYTES
-    const plain = Buffer.allocUnsafe(HEADER_BYTES + (isJoined ? byteLength : 0))
-    plain.writeUInt32BE(0, 0)
-    plain.writeUInt32BE(streamId, 4)
-    plain.writeUInt32BE(byteLength, 8)
-    if (isJoined) join(data, plain, HEADER_BYTES)
-    const sealed = this.#noise.handshake.encrypt(isJoined ? plain : new Uint8ArrayList(plain, data))
-    // a part of Node's pool could not be released
-    const bytes = byteLength < MIN_RELEASED_BYTES ? Buffer.allocUnsafe(2 + sealed.byteLength) : Buffer.allocUnsafeSlow(2 + sealed.byteLength)
-    bytes.writeUInt16BE(sealed.byteLength, 0)
-    join(sealed, bytes, 2)
-    // the cipher has made these parts, and nobody else has them
-    if (!(sealed instanceof Uint8Array)) for (const part of sealed) release(part)
-    return bytes
-  }
-
   // ---- and back ----
 
-  #receive (bytes: Uint8Array): void {
+  /** @returns false = nothing was done: the bytes have to take the usual way */
+  #receive (bytes: Uint8Array): boolean {
     const noise = this.#noise
-    // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another listener on the socket
-    const isOurs = noise.decoder.isBetween !== undefined
-    let isSpent = isOurs && bytes.length >= MIN_RELEASED_BYTES && this.#tcp.socket.listenerCount('data') === 1
+    if (!this.#isOpen || !isReadable(this.#tcp) || !isReadable(noise)) return false
     try {
-      for (const message of isOneMessage(bytes, noise) ? [bytes.subarray(2)] : noise.decoder.decode(bytes)) {
-        const plain = noise.decrypt(message).subarray()
-        // a short message is decrypted in place, so its bytes are still in use
-        if (isSpent && plain.buffer === bytes.buffer) isSpent = false
+      if (isOneMessage(bytes, noise)) {
+        this.#takeFrames(this.#decrypt(bytes.subarray(2)))
+        return true
+      }
+      for (const message of noise.decoder.decode(bytes)) {
+        const plain = this.#decrypt(message)
         // our decoder has made a buffer for a message that came in several reads
-        if (isOurs && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer && message.buffer !== plain.buffer) release(message)
+        if (noise.decoder.isBetween !== undefined && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer) release(message)
         // the previous message may have ended or paused the connection
         if (isReadable(noise)) this.#takeFrames(plain)
         else noise.onData(plain)
       }
-      if (isSpent) release(bytes)
     } catch (err) {
       noise.abort(err as Error)
+    }
+    return true
+  }
+
+  /** Decrypts into new memory, since streams may keep what they get. */
+  #decrypt (message: BytesOrList): Uint8Array {
+    const { handshake, metrics } = this.#noise
+    try {
+      if (message.length < TAG_BYTES) throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${message.length}`)
+      const plain = joined(handshake.decrypt(message))
+      metrics?.decryptedPackets.increment()
+      return plain
+    } catch (err) {
+      metrics?.decryptErrors.increment()
+      throw err
     }
   }
 
@@ -309,7 +309,8 @@ class ShortWay {
     const { streams, decoder } = this.#muxer
     let at = 0
     while (bytes.length - at >= HEADER_BYTES && decoder.buffer.byteLength === 0 && u32(bytes, at) === 0) {
-      const [id, length] = [u32(bytes, at + 4), u32(bytes, at + 8)]
+      const id = u32(bytes, at + 4)
+      const length = u32(bytes, at + 8)
       const end = at + HEADER_BYTES + length
       const stream = end > bytes.length ? undefined : streams.find(each => each.streamId === id)
       // leaves this frame to Yamux, which buffers it or reports the error
@@ -324,6 +325,32 @@ class ShortWay {
       at = end
     }
     return at
+  }
+}
+
+/** All connections write their messages here, as long as the operating system takes each at once. */
+let spareRoom: MessageRoom | undefined
+
+/** Memory for one message on its way to a socket. */
+class MessageRoom {
+  readonly #buffer = new ArrayBuffer(2 + MAX_MESSAGE_BYTES)
+  readonly #bytes = new Uint8Array(this.#buffer)
+  readonly #numbers = new DataView(this.#buffer)
+
+  /** Builds a Yamux data frame, encrypts it as one Noise message, and prefixes the length. @returns a view of this room */
+  seal ({ handshake }: Noise, streamId: number, data: BytesOrList): Buffer {
+    const { length } = data
+    this.#numbers.setUint32(0, 0)
+    this.#numbers.setUint32(4, streamId)
+    this.#numbers.setUint32(8, length)
+    join(data, this.#bytes, HEADER_BYTES)
+    const sealed = encryptBorrowed(handshake, new Uint8Array(this.#buffer, 0, HEADER_BYTES + length))
+    const sealedBytes = sealed.length
+    join(sealed, this.#bytes, 2)
+    this.#numbers.setUint16(0, sealedBytes)
+    // the cipher has made these parts, and nobody else has them
+    if (!(sealed instanceof Uint8Array)) for (const part of sealed) release(part)
+    return Buffer.from(this.#buffer, 0, 2 + sealedBytes)
   }
 }
 
@@ -404,4 +431,42 @@ function join (data: BytesOrList, to: Uint8Array, at: number): void {
 
 function u32 (bytes: Uint8Array, at: number): number {
   return ((bytes[at] as number) << 24 | (bytes[at + 1] as number) << 16 | (bytes[at + 2] as number) << 8 | (bytes[at + 3] as number)) >>> 0
+}
+
+// ---- all sockets read into one buffer ----
+//
+// Otherwise Node allocates 64 kB for each read, and a second buffer for the bytes that came.
+//
+// Node has the option `onread` for that, but only for a socket that dials, and only as it is created. So this code sets what that option sets, in the versions of Node whose
+// tests have shown it to work. Other versions, and other runtimes, read as usual.
+
+const NEWEST_TESTED_NODE = 24
+const IS_TESTED = process.versions.bun === undefined && process.versions.deno === undefined && parseInt(process.versions.node) <= NEWEST_TESTED_NODE
+/** Holds several of Noise's longest messages, so that few of them are cut in two. */
+const READ_BYTES = 256 * 1024
+
+let readMemory: ArrayBuffer | undefined
+
+interface SocketInternals {
+  [field: symbol]: unknown
+  _handle?: { useUserBuffer?: (buffer: Uint8Array) => void } | null
+}
+
+/**
+ * Offers each read of a flowing socket to `take`, in place of its only 'data' listener.
+ *
+ * @param take - gets bytes that the next read overwrites. If it returns false, the socket emits a copy of them as usual
+ */
+function lendReads (socket: Socket, take: (bytes: Uint8Array) => boolean): void {
+  const internals = socket as unknown as SocketInternals
+  const fields = Object.getOwnPropertySymbols(socket)
+  const [buffer, callback] = ['kBuffer', 'kBufferCb'].map(name => fields.find(field => field.description === name && internals[field] === null))
+  if (!IS_TESTED || buffer === undefined || callback === undefined || typeof internals._handle?.useUserBuffer !== 'function') return
+  const shared = readMemory ??= new ArrayBuffer(READ_BYTES)
+  internals[callback] = (length: number): boolean => {
+    const bytes = new Uint8Array(shared, 0, length)
+    const isNext = socket.readableFlowing === true && socket.readableLength === 0 && socket.listenerCount('data') === 1
+    return (isNext && take(bytes)) || socket.push(Buffer.from(bytes))
+  }
+  internals._handle.useUserBuffer(internals[buffer] = new Uint8Array(shared))
 }

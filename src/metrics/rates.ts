@@ -1,6 +1,6 @@
 // Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one member, or for several together.
 
-import { Waits } from '../group/usage.js'
+import { Waits } from '../flight/flights.js'
 import type { Figures, WaitCounts } from '../wire/figures.js'
 
 /** Rates per second, of all members together. */

@@ -12,6 +12,7 @@ import { once } from 'node:events'
 import { Registry } from 'prom-client'
 import { bytes as asBytes, groupcache } from '../../src/index.js'
 import { listenShortly, sendShortly, shortenWay } from '../../src/libp2p/short-cut.js'
+import { sendSmall } from '../../src/libp2p/small-packets.js'
 import { Outbox } from '../../src/peer/outbox.js'
 import { FrameReader } from '../../src/wire/frame-reader.js'
 import { HEAD_BYTES, idOf } from '../../src/wire/frames.js'
@@ -99,7 +100,7 @@ const layer = { writeBuffer: { byteLength: 0 }, readBuffer: { byteLength: 0 }, w
 function wayOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
   const took: string[] = []
   const transport = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
-  const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain }, decoder: { decode: () => [] }, decrypt: () => new Uint8Array() }
+  const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain, decrypt: () => new Uint8Array() }, decoder: { decode: () => [] } }
   const stream = { ...layer, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
   const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, send: () => true, onData: () => {}, _newStream: () => stream }
   shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
@@ -142,10 +143,43 @@ describe('a message of a stream', () => {
     const { near, far, sockets } = await open(true)
     const read = readAll(far)
     await until(() => read.bytes === 1)
-    const buffers = [longBuffers(sockets.near, 'write'), longBuffers(sockets.far, 'push')]
-    near.send(part(1, 20_000))
-    await until(() => read.bytes === 20_001)
-    expect(buffers.map(each => each.map(({ length }) => length))).to.deep.equal([[0], [0]])
+    const [written, pushed] = [longBuffers(sockets.near, 'write'), longBuffers(sockets.far, 'push')]
+    for (const from of [1, 20_001]) {
+      near.send(part(from, 20_000))
+      await until(() => read.bytes === from + 20_000)
+    }
+    expect([written.length, new Set(written.map(({ buffer }) => buffer)).size]).to.deep.equal([2, 1])
+    // a later version of Node makes a buffer for each read, which is released
+    expect(pushed.map(({ length }) => length)).to.deep.equal(parseInt(process.versions.node) <= 24 ? [] : [0, 0])
+  })
+
+  it('comes in its order after the socket was paused', async () => {
+    const { near, far, sockets } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    sockets.far.pause()
+    for (const from of [1, 101]) {
+      const before = sockets.far.readableLength
+      // as Node does when it fills a stream's buffer
+      sockets.far.read(0)
+      near.send(part(from, 100))
+      await until(() => sockets.far.readableLength > before)
+    }
+    expect(read.bytes).to.equal(1)
+    sockets.far.resume()
+    near.send(part(201, 100))
+    await until(() => read.bytes === 301, { what: 'all has come' })
+  })
+
+  it('stays as it was written while it leaves in small packets, and another connection sends', async () => {
+    const { near, far, connection } = await open(true)
+    const read = readAll(far)
+    await until(() => read.bytes === 1)
+    sendSmall(connection, () => true)
+    near.send(part(1, 5_000))
+    far.send(part(0, 5_000))
+    await until(() => read.bytes === 5_001, { what: 'all has come' })
+    expect(far.status).to.equal('open')
   })
 
   it('stays as it was written while the socket holds it back', async () => {
@@ -153,7 +187,7 @@ describe('a message of a stream', () => {
     const read = readAll(far)
     await until(() => read.bytes === 1)
     sockets.near.cork()
-    near.send(part(1, 10_000))
+    for (let from = 1; from < 10_000; from += 2_500) near.send(part(from, 2_500))
     sockets.near.uncork()
     await until(() => read.bytes === 10_001, { what: 'all has come' })
     expect(far.status).to.equal('open')

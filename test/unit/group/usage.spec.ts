@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { LoadTimes, Usage, Waits } from '../../../src/group/usage.js'
+import { Waits } from '../../../src/flight/flights.js'
+import { LoadTimes, Usage } from '../../../src/group/usage.js'
 
 describe('what a node notices of gets', () => {
   it('are the keys that are asked for most, at their rates, by looking at few of the gets', () => {

@@ -1,7 +1,7 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { LeanEncrypter, NoiseMessages, decodeQuietly, noiseInit } from '../../../src/libp2p/noise.js'
+import { LeanEncrypter, NoiseMessages, decodeQuietly } from '../../../src/libp2p/noise.js'
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import '../../../src/polyfills.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -11,9 +11,6 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import * as fc from 'fast-check'
 import { until } from '../../support/until.js'
 import type { NoiseComponents } from '@libp2p/noise'
-import { defaultCrypto } from '@libp2p/noise/crypto'
-import crypto from 'node:crypto'
-import { all, patch } from '../../support/patch.js'
 
 const bytes = (length: number, from: number): Uint8Array => Uint8Array.from({ length }, (_, i) => (from + i) % 256)
 
@@ -149,33 +146,5 @@ describe('the decoder of a Noise connection', () => {
       expect(decodeQuietly(other as unknown as MessageStream)).to.equal(false)
       expect(other).to.deep.equal(before)
     }
-  })
-})
-
-// Noise where node:crypto lacks ChaCha20-Poly1305, as it does on Bun.
-const NONCE = new Uint8Array(12)
-const AD = new Uint8Array()
-const KEY = new Uint8Array(32).fill(7)
-
-describe('Noise without the cipher of node:crypto', () => {
-  it('encrypts and decrypts messages of any size, as other members do', () => {
-    const own = noiseInit([]).crypto
-    if (own === undefined) throw new Error('it kept the cipher that is missing')
-    for (const length of [0, 1_199, 1_200, 65_519]) {
-      const message = new Uint8Array(length).fill(3)
-      const theirs = defaultCrypto.chaCha20Poly1305Encrypt(message, NONCE, AD, KEY)
-      const refuse = () => (): never => { throw new Error('Unknown cipher') }
-      const restore = all(patch({ prototype: crypto }, 'createCipheriv', refuse), patch({ prototype: crypto }, 'createDecipheriv', refuse))
-      try {
-        expect(own.chaCha20Poly1305Encrypt(message, NONCE, AD, KEY).subarray()).to.deep.equal(new Uint8Array(theirs.subarray()))
-        expect(own.chaCha20Poly1305Decrypt(theirs, NONCE, AD, KEY).subarray()).to.deep.equal(message)
-      } finally {
-        restore()
-      }
-    }
-  })
-
-  it('encrypts as Noise does where the cipher is there', () => {
-    for (const name of ['chaCha20Poly1305Encrypt', 'chaCha20Poly1305Decrypt']) expect(noiseInit().crypto).to.have.property(name, Reflect.get(defaultCrypto, name))
   })
 })

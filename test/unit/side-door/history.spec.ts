@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Waits } from '../../../src/group/usage.js'
+import { Waits } from '../../../src/flight/flights.js'
 import { History } from '../../../src/side-door/history.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
 import type { Figures } from '../../../src/wire/figures.js'
