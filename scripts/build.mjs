@@ -83,8 +83,7 @@ async function pack () {
   })
   const packages = new Set()
   for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
-    // esbuild makes variables of classes, and then stack traces say `#load` instead of `OwnLoads.#load`
-    if (output.endsWith('.js')) writeFileSync(output, readFileSync(output, 'utf8').replace(/(?<=^|;|\})var (\w+)=class(?=\{| extends )/gm, 'class $1'))
+    if (output.endsWith('.js')) writeFileSync(output, declaredAsInSource(readFileSync(output, 'utf8'), Object.keys(inputs)))
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
@@ -99,6 +98,22 @@ async function pack () {
     writeFileSync(output, JSON.stringify(map))
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
+}
+
+/**
+ * esbuild makes variables of classes and constants. Then stack traces say `#load` instead of `OwnLoads.#load`, and V8 reads each constant anew
+ * wherever it is used, which costs a batch a twentieth of its time.
+ */
+function declaredAsInSource (packed, inputs) {
+  const sources = inputs.filter(input => /^src\/.*\.ts$/.test(input)).map(input => readFileSync(input, 'utf8'))
+  const ours = new Set(sources.flatMap(source => source.match(/(?<=^(?:export )?const )[A-Z][A-Z_]+\b/gm) ?? []))
+  // a package may have a true variable of the same name, to which esbuild adds a number
+  for (const input of inputs.filter(input => input.startsWith('node_modules/'))) {
+    for (const [, name] of readFileSync(input, 'utf8').matchAll(/\b(?:var|let) ([A-Z][A-Z_]+)/g)) ours.delete(name)
+  }
+  return packed
+    .replace(/(?<=^|;|\})var (\w+)=class(?=\{| extends )/gm, 'class $1')
+    .replace(/(?<=^|;|\})var (([A-Z_]+)\d*)=/gm, (declaration, numbered, name) => ours.has(name) ? `const ${numbered}=` : declaration)
 }
 
 /** What the licence of a package wants to be told to whoever gets a copy of it, with the version that was packed. */
