@@ -13,6 +13,8 @@ export const MAX_PACKED_BYTES = BLOCK_BYTES / 4
 /** Offsets and lengths of slots are multiples of this. Addresses count in these units, so 32 bits cover 32 GiB. */
 const UNIT = 8
 const UNITS_IN_BLOCK = BLOCK_BYTES / UNIT
+/** The low bits of an address, which hold the offset. */
+const OFFSET_BITS = 31 - Math.clz32(UNITS_IN_BLOCK)
 const MAX_BLOCKS = 2 ** 32 / UNITS_IN_BLOCK - 1
 /** The null address. */
 export const NOWHERE = 2 ** 32 - 1
@@ -28,13 +30,22 @@ const MIN_VIEWED_BYTES = 256
 /** Copies a value; both offsets must be word-aligned. Up to three bytes after the value may be copied too. */
 export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: number, length: number): void {
   const count = (length + 3) >>> 2
-  const [source, target] = [at >>> 2, toAt >>> 2]
+  const source = at >>> 2
+  const target = toAt >>> 2
   if (length >= MIN_VIEWED_BYTES) {
     to.set(from.words.subarray(source, source + count), target)
     return
   }
   const { words } = from
-  for (let i = 0; i < count; i++) to[target + i] = words[source + i] as number
+  let i = 0
+  // V8 checks both arrays anew in each round of a loop
+  for (; i + 4 <= count; i += 4) {
+    to[target + i] = words[source + i] as number
+    to[target + i + 1] = words[source + i + 1] as number
+    to[target + i + 2] = words[source + i + 2] as number
+    to[target + i + 3] = words[source + i + 3] as number
+  }
+  for (; i < count; i++) to[target + i] = words[source + i] as number
 }
 
 interface Block {
@@ -146,7 +157,7 @@ export class Arena {
   }
 
   free (address: number): void {
-    const number = Math.floor(address / UNITS_IN_BLOCK)
+    const number = address >>> OFFSET_BITS
     const block = this.#blockOf(address)
     const open = this.#open.get(block.slotBytes) ?? []
     if (isFull(block)) open.push(number)
@@ -174,11 +185,11 @@ export class Arena {
   }
 
   offsetOf (address: number): number {
-    return address % UNITS_IN_BLOCK * UNIT
+    return (address & (UNITS_IN_BLOCK - 1)) * UNIT
   }
 
   #blockOf (address: number): Block {
-    const block = this.#blocks[Math.floor(address / UNITS_IN_BLOCK)]
+    const block = this.#blocks[address >>> OFFSET_BITS]
     if (block === undefined) throw new RangeError(`nothing is stored at ${address}`)
     return block
   }
@@ -242,6 +253,15 @@ export class PackedKeys implements Keys {
     const address = this.#address[slot] as number
     if (address === NOWHERE) return this.#unpacked.get(slot) === key
     return this.#length[slot] === key.length && this.#arena.isText(address, key)
+  }
+
+  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean {
+    const address = this.#address[slot] as number
+    if (address === NOWHERE) return this.is(slot, bytes.toString('latin1', from, to))
+    if (this.#length[slot] !== to - from) return false
+    const stored = this.#arena.memoryAt(address).bytes
+    for (let i = from, at = this.#arena.offsetOf(address); i < to; i++, at++) if (stored[at] !== bytes[i]) return false
+    return true
   }
 
   delete (slot: number): void {

@@ -7,14 +7,16 @@
 // that adapts to the keys that return: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
+import { AsciiKeys } from '../tables/ascii-keys.js'
 import { Widener, wider } from '../tables/columns.js'
 import { KeyIndex, UseOrder } from '../tables/slots.js'
 import { NOWHERE, PackedKeys } from './arena.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
 import { Departed, MOST_USES } from './departed.js'
-import { Demand, Entry } from './entry.js'
+import { Demand, Entry, POPULAR_FROM, demandAfter } from './entry.js'
 import { Estate } from './estate.js'
+import type { KeyList } from '../tables/ascii-keys.js'
 import type { Access } from '../tables/columns.js'
 import type { Arena, Memory } from './arena.js'
 import type { ValuePacker } from './estate.js'
@@ -160,8 +162,8 @@ export class EntryStore<V> implements Home {
    * @param isOwner - the asker owns the key, so leases are ignored
    * @returns whether there is such a value and `found` accepted it
    */
-  answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
-    const slot = this.#index.find(key)
+  answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
+    const slot = keys instanceof AsciiKeys ? this.#index.findBytes(keys.bytes, keys.starts[index] as number, keys.starts[index + 1] as number) : this.#index.find(keys[index] as string)
     if (slot === undefined) return false
     const { freshUntil, address, length, tags, demandCount, demandWhen } = this.#slots
     const until = freshUntil[slot] as number
@@ -169,7 +171,8 @@ export class EntryStore<V> implements Home {
     const lease = isOwner ? undefined : this.#slots.lease[slot]
     if (now >= until || from === NOWHERE || lease?.isRunning(now) === false) return false
     found.mayKeep = lease === undefined
-    const [count, when] = [demandCount[slot] as number, demandWhen[slot] as number]
+    const count = demandCount[slot] as number
+    const when = demandWhen[slot] as number
     const isPopular = this.asked(slot, now)
     if (!found.add(this.#arena.memoryAt(from), this.#arena.offsetOf(from), length[slot] as number, until - now, tags[slot] ?? NO_TAGS, isPopular)) {
       // the asker will ask for this key again by itself, and that request is counted
@@ -691,11 +694,10 @@ export class EntryStore<V> implements Home {
   }
 
   asked (slot: number, now: number): boolean {
-    const demand = this.demandAt(slot)
-    const isPopular = demand.asked(now)
-    this.#slots.demandCount[slot] = demand.count
-    this.#slots.demandWhen[slot] = demand.when
-    return isPopular
+    const { demandCount, demandWhen } = this.#slots
+    const count = demandCount[slot] = demandAfter(demandCount[slot] as number, now - (demandWhen[slot] as number))
+    demandWhen[slot] = now
+    return count >= POPULAR_FROM
   }
 
   /** See {@link Entry.isGivenAway}. */

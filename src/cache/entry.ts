@@ -342,6 +342,11 @@ export const DEMAND_HALF_LIFE = 60_000
 /** A value is popular from this count on: two requests within nine seconds reach it, and so do three about 48 s apart. */
 export const POPULAR_FROM = 1.9
 
+/** The count after one more request, `ms` milliseconds after the previous request. */
+export function demandAfter (count: number, ms: number): number {
+  return count * Math.exp(-ms / DEMAND_HALF_LIFE * Math.LN2) + 1
+}
+
 /** An exponentially decayed count: count(now) = count(when) · 2^−((now − when) / DEMAND_HALF_LIFE). */
 export class Demand {
   count: number
@@ -355,7 +360,7 @@ export class Demand {
 
   /** Counts a request. @returns whether the value is popular now, this request counted */
   asked (now: number): boolean {
-    this.count = this.count * Math.exp((this.when - now) / DEMAND_HALF_LIFE * Math.LN2) + 1
+    this.count = demandAfter(this.count, now - this.when)
     this.when = now
     return this.count >= POPULAR_FROM
   }

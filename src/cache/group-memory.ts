@@ -14,6 +14,7 @@ import { EntryStore, ownBytes } from './entry-store.js'
 import { Entry, decodedForOne, entryCost, shareable } from './entry.js'
 import { HeirLease, MovedLease } from './lease.js'
 import type { Clock } from '../clock.js'
+import type { KeyList } from '../tables/ascii-keys.js'
 import type { Estate } from './estate.js'
 import type { Fates, ValueSink } from './entry-store.js'
 import type { Codec, StaleFor } from '../interface/group.js'
@@ -262,10 +263,10 @@ export class GroupMemory<V> implements Tenant {
   }
 
   /** Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without creating an entry. @param isOwner - the asker owns the key now @returns whether there is a value and `found` accepted it */
-  answer (key: string, now: number, found: ValueSink, isOwner: boolean): boolean {
+  answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
     if (!this.servesGuests && !isOwner) return false
-    return this.#main.answer(key, now, found, isOwner) || this.#handedOver.answer(key, now, found, isOwner) ||
-      (isOwner && now < (this.#seconds.leaseOf(key)?.toldUntil ?? -Infinity) && this.#seconds.answer(key, now, found, isOwner))
+    return this.#main.answer(keys, index, now, found, isOwner) || this.#handedOver.answer(keys, index, now, found, isOwner) ||
+      (isOwner && now < (this.#seconds.leaseOf(keys.at(index) as string)?.toldUntil ?? -Infinity) && this.#seconds.answer(keys, index, now, found, isOwner))
   }
 
   /** Decodes a value that is not stored. Throws what the codec throws. */

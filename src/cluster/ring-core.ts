@@ -7,6 +7,7 @@ import { SERVE } from '../tracing.js'
 import { nothingFound } from '../wire/found-values.js'
 import { Answerers, servedBy } from '../peer/responder.js'
 import { Network } from '../peer/network.js'
+import { stringsOf } from '../tables/ascii-keys.js'
 import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, PROBE, REMOVE, SET, SETTLE, SET_IN_FORMAT, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
 import { Keeper } from './keeper.js'
 import { NameCheck } from './readiness.js'
@@ -118,7 +119,7 @@ export class RingCore {
       .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.serveForget(peer, ticket, removal))
       // where answers are traced, each key has a trace of its own
       .on(GET_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys))
-      .on(TAKE_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(keys))
+      .on(TAKE_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys)))
       .on(CLAIM, (peer, { group, key }, stream) => this.#group(group).grant(key, peer, stream))
       .on(NUMBERED_CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
       .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))

@@ -21,7 +21,7 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** Each pair holds the index of a repeated key and the index of its first occurrence. */
   readonly #repeated: Array<readonly [number, number]> = []
   /** Holds, at a key's index, the flight or part that the batch is waiting for. */
-  readonly #flights: Array<Pick<Flight<Entry<V>>, 'leave'> | undefined> = []
+  readonly #flights: Array<Pick<Flight<Entry<V>>, 'leave'> | undefined>
   /** Maps an owner to the keys collected for it. `#beginSome` sends them after its loop. */
   readonly #parts = new Map<string, PartOfBatch<V>>()
   readonly #resolve: () => void
@@ -33,6 +33,8 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** Limits the keys under way at a time. It shrinks when a get is refused for overload. */
   #most = MAX_BATCH_KEYS
   #isBeginning = false
+  /** Found out once for the keys that begin together. */
+  #mayAskMany: boolean | undefined
   /** How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may loads. */
   #mayBegin = MAX_BATCH_KEYS
   /** The batch has failed or was aborted: nobody waits for the remaining keys. */
@@ -45,6 +47,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     this.#endsAtFailure = endsAtFailure
     this.#left = keys.length
     this.#values = new Array<V>(keys.length)
+    this.#flights = new Array<undefined>(keys.length)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     this.settled = promise
     this.#resolve = resolve
@@ -56,7 +59,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     if (this.#left === 0) this.#resolve()
     // a Set takes half the time of the Map in #findRepeated(). With `clone`, readers may change values, so each occurrence of a key gets its own
     const isEachOnce = this.#group.settings.clone !== false || new Set(this.#keys).size === this.#keys.length
-    if (isEachOnce) for (let i = this.#keys.length - 1; i >= 0; i--) this.#waiting.push(i)
+    if (isEachOnce) this.#waiting = countdown(this.#keys.length)
     else this.#waiting = this.#findRepeated().reverse()
     this.#left = this.#waiting.length
     this.#beginSome()
@@ -79,6 +82,7 @@ export class Batch<V> implements Listener<Entry<V>> {
   #beginSome (): void {
     if (this.#isBeginning || this.#mayBegin === 0 || !this.#hasRoom) return
     this.#isBeginning = true
+    this.#mayAskMany = undefined
     /** One {@link Clock.now} serves all keys that begin here. */
     let now: number | undefined
     for (; this.#underWay < this.#most && this.#mayBegin > 0; this.#mayBegin--) {
@@ -118,7 +122,8 @@ export class Batch<V> implements Listener<Entry<V>> {
       this.#land(index, entry)
       return
     }
-    const owner = group.ownerToAsk(key, now)
+    this.#mayAskMany ??= group.mayAskMany(now)
+    const owner = this.#mayAskMany ? group.ownerToAsk(key) : undefined
     if (owner === undefined) {
       this.#getAlone(index, key, now)
       return
@@ -216,7 +221,7 @@ export class Batch<V> implements Listener<Entry<V>> {
     this.#flights[index] = undefined
     this.#underWay--
     if (--this.#left > 0) {
-      this.#beginSome()
+      if (this.#waiting.length > 0) this.#beginSome()
       return
     }
     for (const [again, first] of this.#repeated) {
@@ -233,6 +238,13 @@ export class Batch<V> implements Listener<Entry<V>> {
   get outcomes (): Array<PromiseSettledResult<V>> {
     return Array.from(this.#values, (value, i) => this.#failures.has(i) ? { status: 'rejected', reason: this.#failures.get(i) } : { status: 'fulfilled', value })
   }
+}
+
+/** The numbers from `count` − 1 down to 0. */
+function countdown (count: number): number[] {
+  const numbers = new Array<number>(count)
+  for (let i = 0; i < count; i++) numbers[i] = count - 1 - i
+  return numbers
 }
 
 interface PartEvents<V> {

@@ -32,23 +32,28 @@ const MAX_SETS = 1_000
 
 /** Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long batch, or many in a row, would block this process, and other members would take it for dead. */
 const LONG_ROUND = 20
+/** To time a round costs another one. So timing begins at most once in this many milliseconds. */
+const TIMED_EVERY = 5
 
 /** Times the current round of the event loop. */
 class Round {
   readonly #clock: Clock
-  #since: number | undefined
+  #since = -Infinity
+  #isTimed = false
 
   constructor (clock: Clock) {
     this.#clock = clock
   }
 
-  /** Waits for the next round if the current round has taken long. */
-  async giveWay (): Promise<void> {
+  /** @returns a promise of the next round, if the current round has taken long */
+  giveWay (): Promise<void> | undefined {
     const now = this.#clock.now()
-    if (this.#since === undefined) {
-      this.#since = now
-      void untilNextRound(this.#clock).then(() => { this.#since = undefined })
-    } else if (now - this.#since >= LONG_ROUND) await untilNextRound(this.#clock)
+    if (this.#isTimed) return now - this.#since >= LONG_ROUND ? untilNextRound(this.#clock) : undefined
+    if (now - this.#since < TIMED_EVERY) return undefined
+    this.#since = now
+    this.#isTimed = true
+    void untilNextRound(this.#clock).then(() => { this.#isTimed = false })
+    return undefined
   }
 }
 

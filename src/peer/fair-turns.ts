@@ -24,6 +24,8 @@ export const LONGEST_TURN = 20
 export const ALONE_AFTER = 10
 /** Milliseconds charged for a value that is not in memory, for the work that follows the request. The loader's own work is not counted. */
 export const LOAD_CHARGE = 0.05
+/** A pass goes on into later rounds until some peer has used this part of its turn: to end a pass costs as much as to answer a small request. */
+const UNCOUNTED_PART = 0.25
 /** Frames between two readings of the clock. A reading costs a tenth of the cheapest frame. */
 const FRAMES_PER_LOOK = 4
 
@@ -78,6 +80,7 @@ export class FairTurns {
       work()
     } finally {
       share.used += this.#clock.now() - this.#begin
+      if (share.used >= UNCOUNTED_PART * this.#allowed) this.#passLater(this.#lastAt)
     }
   }
 
@@ -118,18 +121,21 @@ export class FairTurns {
     if (share.pass !== this.#pass) {
       share.pass = this.#pass
       share.used = 0
-      this.#passLater()
     }
     this.#isAlone = now - this.#othersAt >= ALONE_AFTER
     this.#begin = now
-    this.#end = now + (this.#isAlone ? Math.max(TURN_ALONE, this.#length) : this.#length) - share.used
+    this.#end = now + this.#allowed - share.used
     this.#looks = 0
   }
 
-  #passLater (): void {
+  /** Milliseconds that the current peer may use in this pass. */
+  get #allowed (): number {
+    return this.#isAlone ? Math.max(TURN_ALONE, this.#length) : this.#length
+  }
+
+  #passLater (begin = this.#clock.now()): void {
     if (this.#isPassing) return
     this.#isPassing = true
-    const begin = this.#clock.now()
     this.#nextRound(() => {
       this.#isPassing = false
       this.#pass++

@@ -12,6 +12,8 @@ export interface Keys {
   set (slot: number, key: string): void
   get (slot: number): string
   is (slot: number, key: string): boolean
+  /** As {@link is}, for a key that is given with one byte a letter. */
+  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean
   delete (slot: number): void
 }
 
@@ -81,6 +83,16 @@ export class KeyIndex {
     const hash = this.hash(key)
     for (let slot = this.#first[this.#bucket(hash)] as number; slot !== NONE; slot = this.#next[slot] as number) {
       if (this.#hashes[slot] === hash && this.#keys.is(slot, key)) return slot
+    }
+    return undefined
+  }
+
+  /** As {@link find}, for a key that is given with one byte a letter. */
+  findBytes (bytes: Buffer, from: number, to: number): number | undefined {
+    if (this.#size === 0) return undefined
+    const hash = hashOfBytes(bytes, from, to, this.#seed)
+    for (let slot = this.#first[this.#bucket(hash)] as number; slot !== NONE; slot = this.#next[slot] as number) {
+      if (this.#hashes[slot] === hash && this.#keys.isBytes(slot, bytes, from, to)) return slot
     }
     return undefined
   }
@@ -159,8 +171,18 @@ export class KeyIndex {
 
 /** FNV-1a from a seed, then MurmurHash3's finaliser. */
 function hashOf (key: string, seed: number): number {
-  let hash = seed
+  let hash = seed | 0
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  return finalised(hash)
+}
+
+function hashOfBytes (bytes: Uint8Array, from: number, to: number, seed: number): number {
+  let hash = seed | 0
+  for (let i = from; i < to; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193)
+  return finalised(hash)
+}
+
+function finalised (hash: number): number {
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   return hash ^ (hash >>> 13)
 }
@@ -179,6 +201,10 @@ export class KeyColumn implements Keys {
 
   is (slot: number, key: string): boolean {
     return this.#keys[slot] === key
+  }
+
+  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean {
+    return this.is(slot, bytes.toString('latin1', from, to))
   }
 
   delete (slot: number): void {

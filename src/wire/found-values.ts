@@ -7,8 +7,9 @@
 
 import { MAX_PACKED_BYTES, copyWords } from '../cache/arena.js'
 import { SharedBytes } from '../codec/built-in.js'
-import { MAX_BATCH_KEYS } from '../constants.js'
+import { MAX_BATCH_KEYS, MAX_NAME_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
+import { COPY_LIMIT } from './frame-writer.js'
 import { FieldReader, Flag, readTags, ttlCode, ttlOf } from './frames.js'
 import type { Memory } from '../cache/arena.js'
 import type { Lease } from '../cache/lease.js'
@@ -20,11 +21,13 @@ const NONE_BYTES = 4
 const HEAD_BYTES = 8
 /** No value is added beyond this size, so that the whole answer fits into a frame that is not sent in parts. */
 const MAX_FOUND_BYTES = 48 * 1024
+/** With the format and the count, this is as much as FrameWriter copies. */
+const MAX_LENT_BYTES = COPY_LIMIT - (1 + MAX_NAME_BYTES + 2)
 const NO_TAGS: readonly string[] = []
 
 /** Used again for each answer, which is written in one go. */
-const memory = Buffer.allocUnsafeSlow(MAX_FOUND_BYTES + NONE_BYTES * MAX_BATCH_KEYS)
-const words = new Uint32Array(memory.buffer)
+const BYTES = Buffer.allocUnsafeSlow(MAX_FOUND_BYTES + NONE_BYTES * MAX_BATCH_KEYS)
+const WORDS = new Uint32Array(BYTES.buffer)
 
 /** Pads to whole words, so that a short value can be copied without creating a view. */
 function padded (bytes: number): number {
@@ -40,8 +43,8 @@ export class FoundWriter {
 
   /** Writes that a key has no value ready. @param isNowhere - this member knows of nobody who may have it */
   none (isNowhere = false): void {
-    words[this.#end / 4] = 0
-    if (isNowhere) memory[this.#end + 1] = 1
+    WORDS[this.#end / 4] = 0
+    if (isNowhere) BYTES[this.#end + 1] = 1
     this.#end += NONE_BYTES
     this.#count++
   }
@@ -55,34 +58,39 @@ export class FoundWriter {
     this.#end = valueEnd + padded(tagBytes)
     this.#count++
     const code = ttlCode(ttl)
-    memory[start] = THERE | (this.mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0)
-    memory[start + 1] = 0
-    memory[start + 2] = length >>> 8
-    memory[start + 3] = length
-    memory[start + 4] = code >>> 24
-    memory[start + 5] = code >>> 16
-    memory[start + 6] = code >>> 8
-    memory[start + 7] = code
-    copyWords(from, at, words, start + HEAD_BYTES, length)
+    BYTES[start] = THERE | (this.mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0)
+    BYTES[start + 1] = 0
+    BYTES[start + 2] = length >>> 8
+    BYTES[start + 3] = length
+    BYTES[start + 4] = code >>> 24
+    BYTES[start + 5] = code >>> 16
+    BYTES[start + 6] = code >>> 8
+    BYTES[start + 7] = code
+    copyWords(from, at, WORDS, start + HEAD_BYTES, length)
     // copying whole words brought along bytes from behind the value: zero them
-    for (let i = start + HEAD_BYTES + length; i < valueEnd; i++) memory[i] = 0
+    for (let i = start + HEAD_BYTES + length; i < valueEnd; i++) BYTES[i] = 0
     if (tagBytes > 0) this.#addTags(valueEnd, tags)
     return true
   }
 
   #addTags (at: number, tags: readonly string[]): void {
-    memory[at++] = tags.length
+    BYTES[at++] = tags.length
     for (const tag of tags) {
-      const bytes = memory.write(tag, at + 1)
-      memory[at] = bytes
+      const bytes = BYTES.write(tag, at + 1)
+      BYTES[at] = bytes
       at += 1 + bytes
     }
-    memory.fill(0, at, this.#end)
+    BYTES.fill(0, at, this.#end)
   }
 
   /** @param format - see {@link Value.format} */
   finish (format: string): FoundValues {
-    return new FoundValues(format, this.#count, [Buffer.from(memory.subarray(0, this.#end))])
+    return new FoundValues(format, this.#count, [Buffer.from(BYTES.subarray(0, this.#end))])
+  }
+
+  /** As {@link finish}, for a caller that writes the frame at once. A frame copies a short answer, so that needs no memory of its own. */
+  lend (format: string): FoundValues {
+    return this.#end > MAX_LENT_BYTES ? this.finish(format) : new FoundValues(format, this.#count, [BYTES.subarray(0, this.#end)])
   }
 }
 

@@ -82,7 +82,7 @@ export class FrameReader {
 
   /** @returns the unread bytes if `isEnough` stopped the reading; undefined = none */
   #read (chunk: Uint8Array): Uint8Array | undefined {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
+    const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
     const isUnfinished = this.#held > 0
     let at = isUnfinished ? this.#complete(bytes) : 0
     this.#isStopped = isUnfinished && this.#held === 0 && this.#isEnough()

@@ -5,7 +5,7 @@ import { MAX_PACKED_BYTES } from '../cache/arena.js'
 import { DEFAULT_FORMAT, MAX_ALL_LONG_BYTES, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LONG_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../constants.js'
 import { OverloadedError } from '../errors.js'
 import { cutText } from './remote-failure.js'
-import { FieldWriter, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, askCode, idAfter, ttlCode } from './frames.js'
+import { FieldWriter, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, askCode, idAfter, ttlCode, writeText } from './frames.js'
 import { Room } from './rooms.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
@@ -13,7 +13,7 @@ import type { Minor } from './frames.js'
 
 const BUFFER_BYTES = 64 * 1024
 /** Longer values are sent from their own buffers without a copy. Shorter ones are copied, because they may lie in the arena, which is reused. */
-const COPY_LIMIT = MAX_PACKED_BYTES
+export const COPY_LIMIT = MAX_PACKED_BYTES
 const FLAGS_AND_TTL_BYTES = 5
 const NO_FRAME = -1
 
@@ -52,7 +52,7 @@ export class FrameWriter {
       return
     }
     const at = this.#end
-    const keyBytes = this.#buffer.write(key, at + 2)
+    const keyBytes = writeText(this.#buffer, key, at + 2)
     if (keyBytes > MAX_KEY_BYTES) throw tooLong(group, key)
     this.#buffer.writeUInt16BE(keyBytes, at)
     this.#end = at + 2 + keyBytes
@@ -99,14 +99,14 @@ export class FrameWriter {
     if (tagBytes > 0) {
       this.#buffer[at++] = tags.length
       for (const tag of tags) {
-        const length = this.#buffer.write(tag, at + 1)
+        const length = writeText(this.#buffer, tag, at + 1)
         this.#buffer[at] = length
         at += 1 + length
       }
     }
     if (formatBytes > 0) {
       this.#buffer[at] = formatBytes - 1
-      at += 1 + this.#buffer.write(format as string, at + 1)
+      at += 1 + writeText(this.#buffer, format as string, at + 1)
     }
     if (isCopied) {
       this.#buffer.set(bytes, at)
@@ -206,8 +206,8 @@ export class FrameWriter {
     const lengthAt = this.#head(FrameType.get, id, 6 + (group.length + key.length) * 3)
     const buffer = this.#buffer
     const groupAt = this.#end + 2
-    const countAt = groupAt + buffer.write(group, groupAt)
-    const keyBytes = buffer.write(key, countAt + 4)
+    const countAt = groupAt + writeText(buffer, group, groupAt)
+    const keyBytes = writeText(buffer, key, countAt + 4)
     if (countAt - groupAt > MAX_NAME_BYTES || keyBytes > MAX_KEY_BYTES) {
       this.#end = lengthAt
       throw tooLong(group, key)

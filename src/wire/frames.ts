@@ -12,9 +12,11 @@
 //
 //   group, tag = length u8 · UTF-8      key = length u16 · UTF-8      tags = count u8 · tag*
 
-import { isUtf8 } from 'node:buffer'
+import { isAscii, isUtf8 } from 'node:buffer'
 import { DEFAULT_FORMAT, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
+import { AsciiKeys } from '../tables/ascii-keys.js'
+import type { KeyList } from '../tables/ascii-keys.js'
 import type { OverloadedError } from '../errors.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
@@ -186,6 +188,18 @@ export function readFailure (frame: Buffer): Failure {
 
 // Reads the fields of a frame one after the other, and never past its end.
 
+/** The short text that was read last. Mostly the next frame names the same group or format, and comparing is quicker than making a string. */
+let lastName = ''
+
+function isAsciiOf (text: string, frame: Uint8Array, at: number, bytes: number): boolean {
+  if (text.length !== bytes) return false
+  for (let i = 0; i < bytes; i++) {
+    const letter = text.charCodeAt(i)
+    if (letter >= ASCII_END || letter !== frame[at + i]) return false
+  }
+  return true
+}
+
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {
   readonly #frame: Buffer
@@ -215,7 +229,10 @@ export class FieldReader {
 
   /** A text behind its length in 8 bits. */
   shortText (): string {
-    return this.#text(this.u8())
+    const bytes = this.u8()
+    if (isAsciiOf(lastName, this.#frame, this.#at, bytes)) this.#take(bytes)
+    else lastName = this.#text(bytes)
+    return lastName
   }
 
   /** A text behind its length in 16 bits. */
@@ -234,21 +251,23 @@ export class FieldReader {
   }
 
   /** Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one. @param most - a higher count is refused */
-  texts (most: number): string[] {
+  texts (most: number): KeyList {
     const count = this.u16()
     if (count === 0 || count > most) throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
     const lengths = this.#take(2 * count)
-    const all = this.text32()
-    const texts = new Array<string>(count)
-    let at = 0
-    for (let i = 0; i < count; i++) texts[i] = all.slice(at, at += this.#frame.readUInt16BE(lengths + 2 * i))
-    if (at !== all.length) throw new ProtocolViolationError(`texts of ${at} code units in all, expected ${all.length}`)
-    return texts
-  }
-
-  /** A text behind its length in 32 bits. */
-  text32 (): string {
-    return this.#text(this.u32())
+    const frame = this.#frame
+    const starts = new Array<number>(count + 1)
+    let units = starts[0] = 0
+    for (let i = 0; i < count; i++) starts[i + 1] = units += (frame[lengths + 2 * i] as number) << 8 | (frame[lengths + 2 * i + 1] as number)
+    const bytes = this.u32()
+    const joined = frame.subarray(this.#at, this.#at + bytes)
+    if (bytes === units && isAscii(joined)) {
+      this.#take(bytes)
+      return new AsciiKeys(joined, starts)
+    }
+    const all = this.#text(bytes)
+    if (units !== all.length) throw new ProtocolViolationError(`texts of ${units} code units in all, expected ${all.length}`)
+    return Array.from({ length: count }, (_, i) => all.slice(starts[i], starts[i + 1]))
   }
 
   /** All that is left: a view, to be copied if it is kept. */
@@ -280,6 +299,22 @@ export class FieldReader {
     if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) throw new ProtocolViolationError('a text that is not UTF-8')
     return text
   }
+}
+
+/** Up to this length, a loop writes a text more quickly than a call into Node does. */
+const MAX_LOOPED = 32
+const ASCII_END = 128
+
+/** Writes a text as UTF-8. The buffer must have room for it. @returns its length in bytes */
+export function writeText (buffer: Buffer, text: string, at: number): number {
+  const { length } = text
+  if (length > MAX_LOOPED) return buffer.write(text, at)
+  for (let i = 0; i < length; i++) {
+    const letter = text.charCodeAt(i)
+    if (letter >= ASCII_END) return buffer.write(text, at)
+    buffer[at + i] = letter
+  }
+  return length
 }
 
 // Fields written one after the other into a buffer that grows: for frames that are not written often.
@@ -331,12 +366,18 @@ export class FieldWriter {
 
   /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
   shortText (text: string): this {
-    return this.u8(Buffer.byteLength(text)).#text(text)
+    this.#room(1 + text.length * 3)
+    const bytes = writeText(this.#buffer, text, this.#end + 1)
+    this.u8(bytes).#end += bytes
+    return this
   }
 
   /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
   text (text: string): this {
-    return this.u16(Buffer.byteLength(text)).#text(text)
+    this.#room(2 + text.length * 3)
+    const bytes = writeText(this.#buffer, text, this.#end + 2)
+    this.u16(bytes).#end += bytes
+    return this
   }
 
   /** Bytes behind their length in 32 bits. */
@@ -350,7 +391,7 @@ export class FieldWriter {
   /** Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as long. */
   texts (texts: readonly string[]): this {
     const all = texts.join('')
-    this.#room(6 + 2 * texts.length + all.length * 3)
+    this.#room(6 + 2 * texts.length + Buffer.byteLength(all))
     const buffer = this.#buffer
     let at = buffer.writeUInt16BE(texts.length, this.#end)
     for (const { length } of texts) {
@@ -361,12 +402,6 @@ export class FieldWriter {
     const bytes = buffer.write(all, at + 4)
     buffer.writeUInt32BE(bytes, at)
     this.#end = at + 4 + bytes
-    return this
-  }
-
-  #text (text: string): this {
-    this.#room(text.length * 3)
-    this.#end += this.#buffer.write(text, this.#end)
     return this
   }
 

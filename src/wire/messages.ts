@@ -7,12 +7,14 @@
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
 import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_MEMBERS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
+import { stringsOf } from '../tables/ascii-keys.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from './figures.js'
 import { FoundValues, nothingFound } from './found-values.js'
 import { FieldReader, FieldWriter, HEAD_BYTES, MAX_UNCUT_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, typeOf } from './frames.js'
 import { BYTES_PER_COST, removalCost } from './removal.js'
 import type { Lease } from '../cache/lease.js'
 import type { SentValue } from '../cache/group-memory.js'
+import type { KeyList } from '../tables/ascii-keys.js'
 import type { Figures, FiguresQuestion } from './figures.js'
 import type { FrameWriter } from './frame-writer.js'
 import type { PackedValues } from './packed-values.js'
@@ -342,12 +344,12 @@ export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, 
  * Asks the owner of many keys for the values that it has in memory. The asker then uses GET for values that must be loaded or are too long. The keys
  * together are no longer than a GET may be.
  */
-export const GET_MANY: Message<{ readonly group: string, readonly keys: readonly string[] }, FoundValues> = {
+export const GET_MANY: Message<{ readonly group: string, readonly keys: KeyList }, FoundValues> = {
   name: 'get_many',
   type: 22,
   minor: 1,
   maxBytes: MAX_UNCUT_BYTES,
-  write: (fields, { group, keys }) => { fields.shortText(group).texts(keys) },
+  write: (fields, { group, keys }) => { fields.shortText(group).texts(stringsOf(keys)) },
   read: fields => ({ group: fields.shortText(), keys: fields.texts(MAX_BATCH_KEYS) }),
   answer: {
     ...answer<FoundValues>((fields, { format, count, blocks }) => {

@@ -12,6 +12,7 @@ import { GroupHandle } from '../../src/group/group-handle.js'
 import { groupSettings } from '../../src/group/settings.js'
 import { Answerers } from '../../src/peer/responder.js'
 import { isMoved, toKeep } from '../../src/wire/ask.js'
+import { stringsOf } from '../../src/tables/ascii-keys.js'
 import { FoundValues } from '../../src/wire/found-values.js'
 import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
 import { RemoteFailure, toFailure } from '../../src/wire/remote-failure.js'
@@ -393,7 +394,7 @@ export class GroupNode implements Peers {
       .on(SETTLE, (peer, { id, made }) => this.cacheGroup?.settle(id, peer, made) === true)
       .on(HOW_OLD, (_peer, { key }) => this.cacheGroup?.howOld(key))
       .on(WAITS, (_peer, { key }) => this.cacheGroup?.waitsOf(key) ?? [])
-      .on(TAKE_MANY, (_peer, { keys }) => (this.cacheGroup as CacheGroup<unknown>).handMany(keys))
+      .on(TAKE_MANY, (_peer, { keys }) => (this.cacheGroup as CacheGroup<unknown>).handMany(stringsOf(keys)))
       .on(KEYS, (_peer, { from, prefix }) => this.cacheGroup?.keysFrom(from, prefix) ?? { keys: [], next: 0 })
   }
 
@@ -444,8 +445,12 @@ export class GroupNode implements Peers {
   async #getMany (id: string, { keys }: { keys: readonly string[] }): Promise<FoundValues> {
     if (!this.#network.asksForMany) throw new UnsupportedProtocolError('get_many')
     const sentAt = this.#network.clock.now()
-    const { format, count, blocks: [bytes = new Uint8Array()] } = await this.#request(id, 'get-many', keys.join(), async node => (node.cacheGroup as CacheGroup<unknown>).serveMany(keys))
-    return Object.assign(FoundValues.read(format, count, bytes), { lease: this.#renew(id, sentAt) })
+    const sent = ({ format, count, blocks: [bytes = new Uint8Array()] }: FoundValues): FoundValues => FoundValues.read(format, count, bytes)
+    const found = await this.#request(id, 'get-many', keys.join(), async node => {
+      const served = (node.cacheGroup as CacheGroup<unknown>).serveMany(keys)
+      return sent(served instanceof Promise ? await served : served)
+    })
+    return Object.assign(found, { lease: this.#renew(id, sentAt) })
   }
 
   async #request<T> (id: string, verb: Verb, what: string, work: (node: GroupNode) => Promise<T>): Promise<T> {

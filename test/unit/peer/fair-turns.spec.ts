@@ -120,6 +120,17 @@ describe('turns', () => {
     expect(table.count('busy') - used).to.be.greaterThan(4)
   })
 
+  it('cost no further round for each small request, and such requests never add up to a wait', () => {
+    let rounds = 0
+    for (let i = 0; i < 1_000; i++) {
+      table.sends('calm', i % 2 === 0 ? calm : other, 1)
+      if (table.round()) rounds++
+    }
+    expect(rounds).to.be.within(1, 250)
+    table.sends('calm', calm, 10)
+    expect(table.turns.waiting).to.equal(0)
+  })
+
   it('are longer while nobody else asks', () => {
     table.sends('busy', busy, 1_000)
     expect(table.count('busy')).to.be.at.least(TURN_ALONE / FRAME)

@@ -172,6 +172,8 @@ describe('requests between two members', () => {
     expect([seen, answer]).to.deep.equal([[near], undefined])
     ready.resolve()
     await settled()
+    // in its turn
+    await settled()
     expect(answer).to.equal('k')
   })
 

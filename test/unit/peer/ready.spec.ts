@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { MAX_SERVED_REQUESTS } from '../../../src/constants.js'
 import { FairTurns, Share } from '../../../src/peer/fair-turns.js'
+import { stringsOf } from '../../../src/tables/ascii-keys.js'
 import { FrameType, Status } from '../../../src/wire/frames.js'
 import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
@@ -85,6 +86,8 @@ describe('the answering end of a stream, before it is ready,', () => {
     stream.receive(get(1))
     ready.resolve()
     await settled()
+    // in its turn
+    await settled()
     stream.receive(get(2))
     await settled()
     expect(stream.frames.map(({ rest }) => rest.subarray(5).toString())).to.deep.equal(['k1', 'k2'])
@@ -106,7 +109,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     const asked: Array<readonly string[]> = []
     const ready = Promise.withResolvers<void>()
     const answers = answersOf().on(GET_MANY, (_peer, { keys }) => {
-      asked.push(keys)
+      asked.push(stringsOf(keys))
       return nothingFound(keys.length)
     })
     const { stream } = startAnsweringEnd(answers, { ready: ready.promise })
@@ -131,6 +134,8 @@ describe('the answering end of a stream, before it is ready,', () => {
     const end = start()
     end.stream.receive(Buffer.concat([get(1), get(2), written(frames => { frames.bare(FrameType.cancel, 1) })]))
     end.ready.resolve()
+    await settled()
+    // in their turn
     await settled()
     expect(end.asked).to.deep.equal(['k2'])
     expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 0], [FrameType.failed, 1, Status.cancelled]])

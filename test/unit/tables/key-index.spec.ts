@@ -30,6 +30,7 @@ describe('an index of keys', () => {
         for (const { key, isDeletion } of operations) {
           const slot = map.get(key)
           expect(index.find(key)).to.equal(slot)
+          if (Buffer.byteLength(key) === key.length) expect(index.findBytes(Buffer.from(`<${key}>`), 1, 1 + key.length)).to.equal(slot)
           if (isDeletion && slot !== undefined) {
             index.delete(slot)
             map.delete(key)
@@ -45,6 +46,12 @@ describe('an index of keys', () => {
         for (const [key, slot] of map) expect([index.find(key), index.key(slot), index.has(slot)]).to.deep.equal([slot, key, true])
         for (const slot of unused) expect(index.has(slot)).to.equal(false)
       }), { numRuns: 100 })
+    })
+
+    it(`tells bytes from a key that has the same hash, with its keys ${name}`, () => {
+      const stored = keys()
+      stored.set(0, 'abc')
+      expect(['abc', 'ab', 'abcd', 'xbc', 'abx', ''].filter(key => stored.isBytes(0, Buffer.from(`<${key}c`), 1, 1 + key.length))).to.deep.equal(['abc'])
     })
   }
 

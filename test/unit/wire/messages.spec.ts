@@ -2,12 +2,14 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../src/constants.js'
 import { ProtocolViolationError } from '../../../src/errors.js'
+import { stringsOf } from '../../../src/tables/ascii-keys.js'
+import { FoundWriter } from '../../../src/wire/found-values.js'
 import { FrameReader } from '../../../src/wire/frame-reader.js'
 import { FrameWriter } from '../../../src/wire/frame-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../src/wire/frames.js'
 import { written } from '../../support/fake-stream.js'
 import { thrownBy } from '../../support/thrown.js'
-import { CATCH_UP, FIGURES, FORGET, MISSED, PROBE, REMOVE, SET, SET_IN_FORMAT, readFrame, writeFrame } from '../../../src/wire/messages.js'
+import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, SET_IN_FORMAT, readFrame, writeFrame } from '../../../src/wire/messages.js'
 import type { FrameBody } from '../../../src/wire/messages.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
 import type { Figures, GroupFigures } from '../../../src/wire/figures.js'
@@ -36,6 +38,41 @@ function frameOf (write: (frames: FrameWriter) => void): Buffer {
   return frames[0] as Buffer
 }
 const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toString('hex')
+
+describe('frames for many keys', () => {
+  const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, GET_MANY, { group, keys }) })
+
+  it('bring names and keys as they were, in ASCII or not', () => {
+    const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
+    fc.assert(fc.property(fc.oneof(ascii, name), fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })), (group, keys) => {
+      const read = readFrame(GET_MANY, asking(group, keys))
+      expect([read.group, stringsOf(read.keys)]).to.deep.equal([group, keys])
+    }))
+  })
+
+  it('tell a name from the previous one whose letters are its bytes', () => {
+    expect(['Ã©', 'é'].map(group => readFrame(GET_MANY, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
+  })
+
+  it('are refused where the keys are cut off, or are not UTF-8', () => {
+    const cut = asking('g', ['one', 'two']).subarray(0, -1)
+    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(GET_MANY, frame)).to.throw(ProtocolViolationError)
+  })
+
+  it('keep their values when the next answer is written before they leave', () => {
+    for (let length = 16_000; length <= 16_384; length += 4) {
+      const frame = frameOf(frames => {
+        for (const fill of [1, 2]) {
+          const bytes = new Uint8Array(length).fill(fill)
+          const found = new FoundWriter()
+          found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, length, Infinity, [], false)
+          if (fill === 1) writeFrame(frames, 1, GET_MANY.answer, found.lend('f'.repeat(MAX_NAME_BYTES)))
+        }
+      })
+      expect(frame.subarray(-length).equals(Buffer.alloc(length, 1)), `${length} bytes`).to.equal(true)
+    }
+  })
+})
 
 describe('frames of removals', () => {
   it('are refused when more was missed than anybody tells', () => {
