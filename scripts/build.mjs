@@ -84,6 +84,8 @@ async function pack () {
   const packages = new Set()
   for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
     if (output.endsWith('.js')) writeFileSync(output, declaredAsInSource(readFileSync(output, 'utf8'), Object.keys(inputs)))
+    // libsodium reads its own address and never uses it, which makes an application's bundler warn when it writes CommonJS
+    if (/\/libsodium-\w+\.js$/.test(output)) writeFileSync(output, readFileSync(output, 'utf8').replace(/import\.meta\.\s*url/, '""'))
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
