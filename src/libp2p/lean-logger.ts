@@ -6,21 +6,15 @@ import type { ComponentLogger, Logger } from '@libp2p/interface'
 
 export const leanLogger: ComponentLogger = { forComponent: lean }
 
-/** One getter for all loggers: with a getter of its own, V8 would keep each logger as a slow dictionary. */
-const ENABLED = { get (this: { scope: string }): boolean { return enabled(this.scope) } }
-
 function lean (name: string): Logger {
-  const errors = `${name}:error`
-  const traces = `${name}:trace`
   let full: Logger | undefined
   const whole = (): Logger => {
     full ??= logger(name)
     return full
   }
   const log = (format: unknown, ...args: unknown[]): void => { if (enabled(name)) whole()(format, ...args) }
-  log.error = (format: unknown, ...args: unknown[]): void => { if (enabled(errors)) whole().error(format, ...args) }
-  log.trace = (format: unknown, ...args: unknown[]): void => { if (enabled(traces)) whole().trace(format, ...args) }
+  log.error = (format: unknown, ...args: unknown[]): void => { if (enabled(`${name}:error`)) whole().error(format, ...args) }
+  log.trace = (format: unknown, ...args: unknown[]): void => { if (enabled(`${name}:trace`)) whole().trace(format, ...args) }
   log.newScope = (scope: string): Logger => lean(`${name}:${scope}`)
-  log.scope = name
-  return Object.defineProperty(log, 'enabled', ENABLED) as unknown as Logger
+  return Object.defineProperty(log, 'enabled', { get: () => enabled(name) }) as unknown as Logger
 }

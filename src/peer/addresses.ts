@@ -101,8 +101,6 @@ const ED25519_BYTES = 38
 /** Whether this is a peer id in the form that libp2p itself writes. An id has several forms, and one peer must not be taken for two. */
 export function isPeerIdText (text: string): boolean {
   if (parsed.has(text)) return true
-  // most names end here, which spares libp2p an exception
-  if (!/^[\dA-Za-z]+$/.test(text)) return false
   // fast path for nearly all ids: these bytes have only one text, and parsing the key and printing it again takes three times as long
   if (ED25519_TEXT.test(text)) {
     const bytes = fromString(text, 'base58btc')

@@ -24,7 +24,7 @@ export const LONGEST_TURN = 20
 export const ALONE_AFTER = 10
 /** Milliseconds charged for a value that is not in memory, for the work that follows the request. The loader's own work is not counted. */
 export const LOAD_CHARGE = 0.05
-/** A pass goes on into later rounds until some peer has used this part of its turn: to end a pass costs as much as to answer a small request. */
+/** A pass goes on into later rounds until some peer has used this part of its turn: to end a pass costs a further round. */
 const UNCOUNTED_PART = 0.25
 /** Frames between two readings of the clock. A reading costs a tenth of the cheapest frame. */
 const FRAMES_PER_LOOK = 4

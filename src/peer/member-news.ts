@@ -3,6 +3,7 @@
 // News travel by gossipsub: one topic per cluster, each message one member record.
 
 import * as lp from 'it-length-prefixed'
+import { Uint8ArrayList } from 'uint8arraylist'
 import { watchForgeries } from '../libp2p/gossipsub.js'
 import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_TABLE_STREAMS } from '../constants.js'
 import { parseRecord } from '../membership/member-record.js'
@@ -16,7 +17,6 @@ import type { Network } from './network.js'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import type { Uint8ArrayList } from 'uint8arraylist'
 
 export interface NewsTopicInit {
   pubsub: GossipSub
@@ -121,8 +121,6 @@ export class TableExchange {
   readonly #init: TableExchangeInit
   /** By peer id, a swap on an open connection that has sent nothing yet. Callers share it: it will send all that a second swap would. */
   readonly #beginning = new Map<string, Promise<MemberRecord>>()
-  /** Each record as it is sent. A record never changes, and goes to every member that this node meets. */
-  readonly #encoded = new WeakMap<MemberRecord, Uint8Array>()
 
   constructor (init: TableExchangeInit) {
     this.#init = init
@@ -194,20 +192,15 @@ export class TableExchange {
   }
 
   /** Encodes the table in few pieces: each piece is a message of its own, to be encrypted, written and acknowledged. */
-  * #encodedRecords (): Generator<Uint8Array> {
-    let piece: Uint8Array[] = []
-    let bytes = 0
+  * #encodedRecords (): Generator<Uint8ArrayList> {
+    let piece = new Uint8ArrayList()
     for (const record of this.#init.records()) {
-      let encoded = this.#encoded.get(record)
-      if (encoded === undefined) this.#encoded.set(record, encoded = new Uint8Array(lp.encode.single(encodeRecord(record)).subarray()))
-      piece.push(encoded)
-      bytes += encoded.length
-      if (bytes < PIECE_BYTES) continue
-      yield Buffer.concat(piece)
-      piece = []
-      bytes = 0
+      piece.append(lp.encode.single(encodeRecord(record)))
+      if (piece.byteLength < PIECE_BYTES) continue
+      yield piece
+      piece = new Uint8ArrayList()
     }
-    if (bytes > 0) yield Buffer.concat(piece)
+    if (piece.byteLength > 0) yield piece
   }
 
   readonly #onStream: StreamHandler = async (stream, connection) => {

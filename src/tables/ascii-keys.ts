@@ -1,4 +1,4 @@
-// The keys of a request, as the bytes in which they arrived. To find a key by its bytes takes a third of the time of making a string and finding that.
+// The keys of a request, as the bytes in which they arrived. An owner finds them without making strings.
 
 export class AsciiKeys {
   /** Holds all keys, one after the other. A view of the request, valid in this tick only. */
