@@ -8,6 +8,7 @@ import { asCrypto } from '@libp2p/noise/crypto'
 import { createCipheriv, createDecipheriv, getCiphers, randomInt } from 'node:crypto'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { systemClock } from '../clock.js'
+import { messageOf } from '../errors.js'
 import { lapsed } from './lapsed.js'
 import type { Clock } from '../clock.js'
 import type { ICryptoInterface } from '@libp2p/noise'
@@ -20,8 +21,10 @@ const WITH_TAG = { authTagLength: TAG_BYTES }
 /** Node's cipher is quicker than Noise's own from this length on, and quicker than libsodium beyond the next. */
 const MIN_NODE_BYTES = 1_200
 const MAX_SODIUM_BYTES = 5 * 1024
-/** A process is busy if it has so many short messages within so many milliseconds. */
-export const BUSY = { messages: 2_000, within: 4_000 }
+/** A process is busy if its short messages have so many bytes within so many milliseconds. With fewer, libsodium would not save the time of its loading. */
+export const BUSY = { bytes: 2_000_000, within: 10_000 }
+/** Each message counts for this many bytes more than it has. */
+const BYTES_PER_MESSAGE = 200
 
 export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' | 'chaCha20Poly1305Decrypt'> {
   /** Settles when libsodium is in use, or has failed to load. Undefined until it is needed. */
@@ -29,7 +32,7 @@ export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' 
   readonly #clock: Pick<Clock, 'now'>
   readonly #minNodeBytes: number
   #sodium: Sodium | undefined
-  /** Counts short messages since `#countedFrom`. */
+  /** Counts the bytes of short messages since `#countedFrom`. */
   #count = 0
   #countedFrom = 0
 
@@ -73,8 +76,9 @@ export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' 
     // only the messages of a handshake have a context
     if (length > MAX_SODIUM_BYTES || context.length > 0) return undefined
     if (this.loading !== undefined) return this.#sodium
-    if (this.#count++ === 0) this.#countedFrom = this.#clock.now()
-    if (this.#count < BUSY.messages) return undefined
+    if (this.#count === 0) this.#countedFrom = this.#clock.now()
+    this.#count += BYTES_PER_MESSAGE + length
+    if (this.#count < BUSY.bytes) return undefined
     this.#count = 0
     if (this.#clock.now() - this.#countedFrom <= BUSY.within) this.loading = this.#load()
     return undefined
@@ -85,8 +89,8 @@ export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' 
       // @ts-expect-error -- the package has no types
       const { default: load } = await import('libsodium') as { default: (options: object) => Promise<SodiumModule> }
       this.#sodium = new Sodium(await load({ getRandomValue: () => randomInt(2 ** 32) }))
-    } catch {
-      lapsed('libsodium', 'small requests cost a tenth more')
+    } catch (err) {
+      lapsed('libsodium', `it did not load (${messageOf(err)}), so small requests cost a tenth more`)
     }
   }
 }

@@ -173,7 +173,7 @@ class ShortWay {
     this.#muxer = muxer
     this.#noise = muxer.maConn
     this.#tcp = tcp
-    this.#small = new SmallFrames(muxer)
+    this.#small = new SmallFrames(muxer, frames => this.#isWritable ? this.#write(frames) : undefined)
   }
 
   /** @returns whether it is open */
@@ -229,19 +229,31 @@ class ShortWay {
     // the waiting small frames go first: an earlier frame of this stream may be among them
     this.#small.flush()
     const length = data.byteLength
-    if (!this.#isOpen || length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
+    if (length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
+    if (!isWritable(stream) || !this.#isWritable) return undefined
+    stream.sendWindowCapacity -= length
+    return this.#write(data, stream.streamId)
+  }
+
+  get #isWritable (): boolean {
+    return this.#isOpen && isWritable(this.#noise) && isWritable(this.#tcp)
+  }
+
+  /** Writes one Noise message. @param streamId - undefined = `data` holds whole frames @returns whether the socket has room for more */
+  #write (data: BytesOrList, streamId?: number): boolean {
     const noise = this.#noise
     const tcp = this.#tcp
-    if (!isWritable(stream) || !isWritable(noise) || !isWritable(tcp)) return undefined
     const room = spareRoom ?? new MessageRoom()
     spareRoom = undefined
-    const sealed = room.seal(noise, stream.streamId, data)
+    const encrypted = encryptBorrowed(noise.handshake, streamId === undefined ? joined(data) : room.frame(streamId, data))
+    const sealed = room.message(encrypted)
     noise.metrics?.encryptedPackets.increment()
-    stream.sendWindowCapacity -= length
     // a socket that is behind keeps what it is given, and a short message should not keep a whole room
     const isCopied = tcp.socket.writableLength > 0
     const takesMore = tcp.socket.write(isCopied ? Buffer.from(sealed) : sealed)
     if (isCopied || (takesMore && tcp.socket.writableLength === 0)) spareRoom = room
+    // the cipher has made these parts, and nobody else has them
+    if (!(encrypted instanceof Uint8Array)) for (const part of encrypted) release(part)
     if (takesMore) return true
     // each layer waits until the socket says that it has room
     tcp.writableNeedsDrain = noise.writableNeedsDrain = true
@@ -337,20 +349,22 @@ class MessageRoom {
   readonly #bytes = new Uint8Array(this.#buffer)
   readonly #numbers = new DataView(this.#buffer)
 
-  /** Builds a Yamux data frame, encrypts it as one Noise message, and prefixes the length. @returns a view of this room */
-  seal ({ handshake }: Noise, streamId: number, data: BytesOrList): Buffer {
+  /** Builds a Yamux data frame. @returns a view of this room */
+  frame (streamId: number, data: BytesOrList): Uint8Array {
     const { length } = data
     this.#numbers.setUint32(0, 0)
     this.#numbers.setUint32(4, streamId)
     this.#numbers.setUint32(8, length)
     join(data, this.#bytes, HEADER_BYTES)
-    const sealed = encryptBorrowed(handshake, new Uint8Array(this.#buffer, 0, HEADER_BYTES + length))
-    const sealedBytes = sealed.length
-    join(sealed, this.#bytes, 2)
-    this.#numbers.setUint16(0, sealedBytes)
-    // the cipher has made these parts, and nobody else has them
-    if (!(sealed instanceof Uint8Array)) for (const part of sealed) release(part)
-    return Buffer.from(this.#buffer, 0, 2 + sealedBytes)
+    return new Uint8Array(this.#buffer, 0, HEADER_BYTES + length)
+  }
+
+  /** Prefixes encrypted bytes with their length. @returns a view of this room */
+  message (encrypted: BytesOrList): Buffer {
+    const { length } = encrypted
+    join(encrypted, this.#bytes, 2)
+    this.#numbers.setUint16(0, length)
+    return Buffer.from(this.#buffer, 0, 2 + length)
   }
 }
 
@@ -367,11 +381,14 @@ const ENDING = 4 | 8
 class SmallFrames {
   readonly #muxer: Muxer
   readonly #usualWay: Muxer['send']
+  readonly #shortWay: (frames: Uint8Array) => boolean | undefined
   #waiting: Uint8Array[] = []
   #bytes = 0
 
-  constructor (muxer: Muxer) {
+  /** @param shortWay - returns undefined if it cannot take the frames now */
+  constructor (muxer: Muxer, shortWay: (frames: Uint8Array) => boolean | undefined) {
     this.#muxer = muxer
+    this.#shortWay = shortWay
     this.#usualWay = muxer.send.bind(muxer)
   }
 
@@ -399,7 +416,7 @@ class SmallFrames {
     this.#waiting = []
     this.#bytes = 0
     // a connection that has ended meanwhile has told its streams
-    return this.#muxer.maConn.writeStatus === 'writable' && this.#usualWay(frames)
+    return this.#muxer.maConn.writeStatus === 'writable' && (this.#shortWay(frames) ?? this.#usualWay(frames))
   }
 
   readonly #flushAfterPromises = (): void => {

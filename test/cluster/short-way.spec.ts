@@ -83,11 +83,11 @@ function socketOf (connection: Connection | undefined): Socket {
 }
 
 /** @returns the long buffers that a method of a socket is called with, from now on */
-function longBuffers (socket: Socket, method: 'write' | 'push'): Uint8Array[] {
+function longBuffers (socket: Socket, method: 'write' | 'push', above = 10_000): Uint8Array[] {
   const buffers: Uint8Array[] = []
   const original: (bytes: Uint8Array) => boolean = socket[method].bind(socket)
   socket[method] = (bytes: unknown) => {
-    if (bytes instanceof Uint8Array && bytes.length > 10_000) buffers.push(bytes)
+    if (bytes instanceof Uint8Array && bytes.length > above) buffers.push(bytes)
     return original(bytes as Uint8Array)
   }
   return buffers
@@ -194,10 +194,11 @@ describe('a message of a stream', () => {
   })
 
   it('leaves with the other small frames of its tick where it takes no short way, as it was when it was sent', async () => {
-    const { near, far, connection, usual } = await open(true)
+    const { near, far, connection, usual, sockets } = await open(true)
     const read = readAll(far)
     await until(() => read.bytes === 1)
     const before = usual()
+    const written = longBuffers(sockets.near, 'write', 0)
     const bytes = new Uint8Array(10)
     for (let sent = 1; sent < 51; sent += 10) {
       bytes.set(part(sent, 10))
@@ -205,17 +206,17 @@ describe('a message of a stream', () => {
       await Promise.resolve()
     }
     await until(() => read.bytes === 51)
-    expect([usual() - before, connection.status]).to.deep.equal([1, 'open'])
+    expect([written.length, usual() - before, connection.status]).to.deep.equal([1, 0, 'open'])
   })
 
   it('has left when its stream is closed', async () => {
-    const { near, far, usual } = await open(true)
+    const { near, far, sockets } = await open(true)
     const read = readAll(far)
     await until(() => read.bytes === 1)
-    const before = usual()
+    const written = longBuffers(sockets.near, 'write', 0)
     withoutShortWay(near, part(1, 10))
     await near.close()
-    expect(usual() - before).to.equal(1)
+    expect(written).to.have.length(1)
   })
 
   it('overtakes no small frame that waits, and neither does a long one, or the end of the connection', async () => {

@@ -17,9 +17,9 @@ const LENGTHS = [0, 1, 64, 1_199, 1_200, 5_120, 5_121, 65_519]
 async function used (ms: number): Promise<Cipher> {
   const clock = new FakeClock()
   const cipher = new Cipher(undefined, clock)
-  for (let i = 0; i < BUSY.messages; i++) {
-    cipher.chaCha20Poly1305Encrypt(NONE, NONCE, NONE, KEY)
-    clock.jump(ms / BUSY.messages)
+  for (let i = 0; i < BUSY.bytes; i += 1_000) {
+    cipher.chaCha20Poly1305Encrypt(new Uint8Array(1_000), NONCE, NONE, KEY)
+    clock.jump(ms * 1_000 / BUSY.bytes)
   }
   await cipher.loading
   return cipher
