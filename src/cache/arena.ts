@@ -3,6 +3,7 @@
 // several times what is alive: 64 MiB of values were seen to take 240 MiB of the process.
 
 import { Widener } from '../tables/columns.js'
+import type { AsciiKeys } from '../tables/ascii-keys.js'
 import type { Access } from '../tables/columns.js'
 import type { Keys } from '../tables/slots.js'
 
@@ -23,6 +24,8 @@ const MAX_SPARE_BLOCKS = 16
 
 /** One piece of memory, as bytes and as words of 32 bits. */
 export interface Memory { readonly bytes: Uint8Array, readonly words: Uint32Array }
+
+const IS_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
 
 /** From this length on, copying through a view is faster than copying word by word. */
 const MIN_VIEWED_BYTES = 256
@@ -255,12 +258,17 @@ export class PackedKeys implements Keys {
     return this.#length[slot] === key.length && this.#arena.isText(address, key)
   }
 
-  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean {
+  isBytes (slot: number, keys: AsciiKeys, index: number): boolean {
     const address = this.#address[slot] as number
-    if (address === NOWHERE) return this.is(slot, bytes.toString('latin1', from, to))
-    if (this.#length[slot] !== to - from) return false
-    const stored = this.#arena.memoryAt(address).bytes
-    for (let i = from, at = this.#arena.offsetOf(address); i < to; i++, at++) if (stored[at] !== bytes[i]) return false
+    if (address === NOWHERE) return this.is(slot, keys.at(index))
+    const { letters, starts } = keys
+    const to = starts[index + 1] as number
+    let i = starts[index] as number
+    if (this.#length[slot] !== to - i) return false
+    const { bytes, words } = this.#arena.memoryAt(address)
+    let at = this.#arena.offsetOf(address)
+    for (; i + 4 <= to; i += 4, at += 4) if (words[at >>> 2] !== letters.getUint32(i, IS_LITTLE_ENDIAN)) return false
+    for (; i < to; i++, at++) if (bytes[at] !== letters.getUint8(i)) return false
     return true
   }
 

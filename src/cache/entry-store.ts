@@ -134,6 +134,11 @@ export class EntryStore<V> implements Home {
       this.#slots.use(entry.slot)
       return entry
     }
+    return this.#getByIndex(key)
+  }
+
+  /** The rarer half of {@link get}. Apart from it, the other half is short enough for V8 to inline. */
+  #getByIndex (key: string): Entry<V> | undefined {
     const slot = this.#index.find(key)
     if (slot === undefined) return undefined
     if (this.#isGivenAway(slot)) {
@@ -163,7 +168,7 @@ export class EntryStore<V> implements Home {
    * @returns whether there is such a value and `found` accepted it
    */
   answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
-    const slot = keys instanceof AsciiKeys ? this.#index.findBytes(keys.bytes, keys.starts[index] as number, keys.starts[index + 1] as number) : this.#index.find(keys[index] as string)
+    const slot = keys instanceof AsciiKeys ? this.#index.findBytes(keys, index) : this.#index.find(keys[index] as string)
     if (slot === undefined) return false
     const { freshUntil, address, length, tags, demandCount, demandWhen } = this.#slots
     const until = freshUntil[slot] as number
@@ -919,19 +924,19 @@ export class Slots<T> {
 
   /** Makes a slot the one used last. */
   use (slot: number): void {
-    const { uses } = this.#time
-    const before = this.usedAt[slot] as number
-    const since = uses - before
-    if (since > 0) {
-      this.usedAt[slot] = uses
-      if (this.#departed !== undefined && since > this.#order.size * SAME_USE) {
-        this.#departed.used(this.usesOf(slot))
-        this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
-        // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict others and rarely save a decoding
-        if (this.#droppedAt > before) this.reads[slot] = 0
-      }
-    }
+    if (this.#time.uses > (this.usedAt[slot] as number)) this.#countUse(slot)
     this.#order.use(slot, this.#list[slot])
+  }
+
+  /** Dates a use, and counts it unless it follows the last one closely. */
+  #countUse (slot: number): void {
+    const before = this.usedAt[slot] as number
+    const now = this.usedAt[slot] = this.#time.uses
+    if (this.#departed === undefined || now - before <= this.#order.size * SAME_USE) return
+    this.#departed.used(this.usesOf(slot))
+    this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
+    // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict others and rarely save a decoding
+    if (this.#droppedAt > before) this.reads[slot] = 0
   }
 }
 

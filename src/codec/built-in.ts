@@ -71,13 +71,20 @@ export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
  * garbage collection. Its bytes are never overwritten.
  */
 export class SharedBytes extends ArrayBuffer {
-  /** The largest size of such a buffer. */
+  /** The largest size of a new buffer. An adopted one may be twice as large. */
   static readonly SIZE = 8 * 1024
 
   constructor (size = SharedBytes.SIZE) {
     super(size)
     // transferring one value to another thread would empty all the others
     markAsUntransferable(this)
+  }
+
+  /** Lets values share the buffer of `bytes`, if that is small and holds little else. Nobody may write to it afterwards. @returns whether they may */
+  static adopt ({ buffer, length }: Uint8Array): boolean {
+    if (buffer.byteLength > 2 * SharedBytes.SIZE || length < buffer.byteLength * WHOLE_FROM) return false
+    markAsUntransferable(Object.setPrototypeOf(buffer, SharedBytes.prototype) as SharedBytes)
+    return true
   }
 }
 

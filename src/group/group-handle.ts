@@ -32,7 +32,7 @@ const MAX_SETS = 1_000
 
 /** Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long batch, or many in a row, would block this process, and other members would take it for dead. */
 const LONG_ROUND = 20
-/** To time a round costs another one. So timing begins at most once in this many milliseconds. */
+/** To time a round costs another one. So timing begins at most once in this many milliseconds, and may begin that late in a round. */
 const TIMED_EVERY = 5
 
 /** Times the current round of the event loop. */
@@ -48,7 +48,7 @@ class Round {
   /** @returns a promise of the next round, if the current round has taken long */
   giveWay (): Promise<void> | undefined {
     const now = this.#clock.now()
-    if (this.#isTimed) return now - this.#since >= LONG_ROUND ? untilNextRound(this.#clock) : undefined
+    if (this.#isTimed) return now - this.#since >= LONG_ROUND - TIMED_EVERY ? untilNextRound(this.#clock) : undefined
     if (now - this.#since < TIMED_EVERY) return undefined
     this.#since = now
     this.#isTimed = true
@@ -95,7 +95,7 @@ export class GroupHandle<V> implements Group<V> {
       const group = this.#group
       const now = group.begin()
       const entry = group.inMemory(key, now)
-      return entry === undefined ? this.#whenLanded(key, group.flightFor(key, now), options) : Promise.resolve(group.decode(key, entry))
+      return entry === undefined ? this.#whenLanded(key, group.flightFor(key, now), options) : Promise.resolve(entry.plain ?? group.decode(key, entry))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -315,7 +315,7 @@ export class GroupHandle<V> implements Group<V> {
     checkGetOptions(options)
     const { clock } = this.#init
     const { signal, timeout } = options
-    const batch = new Batch(this.#group, [...keys], endsAtFailure)
+    const batch = new Batch(this.#group, keys.slice(), endsAtFailure)
     const listenNoMore = onAbortOf(signal, () => { batch.abort(abortReason(signal)) })
     const timer = timeout === undefined ? undefined : clock.setTimeout(() => { batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`)) }, timeout)
     try {

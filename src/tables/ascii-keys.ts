@@ -2,12 +2,15 @@
 
 export class AsciiKeys {
   /** Holds all keys, one after the other. A view of the request, valid in this tick only. */
-  readonly bytes: Buffer
-  /** Where each key begins in `bytes`, and then where the last key ends. */
+  readonly #bytes: Buffer
+  /** The same memory, to read four letters at a time. */
+  readonly letters: DataView
+  /** Where each key begins in `letters`, and then where the last key ends. */
   readonly starts: readonly number[]
 
   constructor (bytes: Buffer, starts: readonly number[]) {
-    this.bytes = bytes
+    this.#bytes = bytes
+    this.letters = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     this.starts = starts
   }
 
@@ -16,7 +19,7 @@ export class AsciiKeys {
   }
 
   at (index: number): string {
-    return this.bytes.toString('latin1', this.starts[index], this.starts[index + 1])
+    return this.#bytes.toString('latin1', this.starts[index], this.starts[index + 1])
   }
 }
 

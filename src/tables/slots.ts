@@ -5,6 +5,7 @@
 // it there, with all they hold, until the next full collection. A column is overwritten in place.
 
 import { Widener, wider } from './columns.js'
+import type { AsciiKeys } from './ascii-keys.js'
 import type { Access } from './columns.js'
 
 /** Stores the keys themselves, by slot. */
@@ -12,8 +13,8 @@ export interface Keys {
   set (slot: number, key: string): void
   get (slot: number): string
   is (slot: number, key: string): boolean
-  /** As {@link is}, for a key that is given with one byte a letter. */
-  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean
+  /** As {@link is}, for a key of a request. */
+  isBytes (slot: number, keys: AsciiKeys, index: number): boolean
   delete (slot: number): void
 }
 
@@ -87,12 +88,12 @@ export class KeyIndex {
     return undefined
   }
 
-  /** As {@link find}, for a key that is given with one byte a letter. */
-  findBytes (bytes: Buffer, from: number, to: number): number | undefined {
+  /** As {@link find}, for a key of a request. */
+  findBytes (keys: AsciiKeys, index: number): number | undefined {
     if (this.#size === 0) return undefined
-    const hash = hashOfBytes(bytes, from, to, this.#seed)
+    const hash = hashOfBytes(keys.letters, keys.starts[index] as number, keys.starts[index + 1] as number, this.#seed)
     for (let slot = this.#first[this.#bucket(hash)] as number; slot !== NONE; slot = this.#next[slot] as number) {
-      if (this.#hashes[slot] === hash && this.#keys.isBytes(slot, bytes, from, to)) return slot
+      if (this.#hashes[slot] === hash && this.#keys.isBytes(slot, keys, index)) return slot
     }
     return undefined
   }
@@ -172,14 +173,23 @@ export class KeyIndex {
 /** FNV-1a from a seed, then MurmurHash3's finaliser. */
 function hashOf (key: string, seed: number): number {
   let hash = seed | 0
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  for (let i = 0; i < key.length; i++) hash = mixed(hash, key.charCodeAt(i))
   return finalised(hash)
 }
 
-function hashOfBytes (bytes: Uint8Array, from: number, to: number, seed: number): number {
+function hashOfBytes (letters: DataView, from: number, to: number, seed: number): number {
   let hash = seed | 0
-  for (let i = from; i < to; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193)
+  let i = from
+  for (; i + 4 <= to; i += 4) {
+    const four = letters.getInt32(i, true)
+    hash = mixed(mixed(mixed(mixed(hash, four & 255), four >>> 8 & 255), four >>> 16 & 255), four >>> 24)
+  }
+  for (; i < to; i++) hash = mixed(hash, letters.getUint8(i))
   return finalised(hash)
+}
+
+function mixed (hash: number, letter: number): number {
+  return Math.imul(hash ^ letter, 0x01000193)
 }
 
 function finalised (hash: number): number {
@@ -203,8 +213,8 @@ export class KeyColumn implements Keys {
     return this.#keys[slot] === key
   }
 
-  isBytes (slot: number, bytes: Buffer, from: number, to: number): boolean {
-    return this.is(slot, bytes.toString('latin1', from, to))
+  isBytes (slot: number, keys: AsciiKeys, index: number): boolean {
+    return this.is(slot, keys.at(index))
   }
 
   delete (slot: number): void {

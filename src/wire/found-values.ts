@@ -129,22 +129,23 @@ export class FoundValues {
     this.blocks = blocks
   }
 
-  /** @param frame - a view of the results, which is copied @throws ProtocolViolationError */
+  /** @param frame - a view of the results, which is copied unless it has a small buffer to itself @throws ProtocolViolationError */
   static read (format: string, count: number, frame: Uint8Array): FoundValues {
+    const isKept = SharedBytes.adopt(frame)
     const blocks: Uint8Array[] = []
     let begin = 0
     let at = 0
     for (let left = count; left > 0; left--) {
       const next = at + lengthAt(frame, at)
       // short values are handed out as views that keep their whole block alive, so keep the blocks small
-      if (next - begin > SharedBytes.SIZE && at > begin) {
+      if (!isKept && next - begin > SharedBytes.SIZE && at > begin) {
         blocks.push(blockOf(frame, begin, at))
         begin = at
       }
       at = next
     }
     if (at !== frame.length) throw new ProtocolViolationError(`values of ${frame.length} bytes that end at ${at}`)
-    if (at > begin) blocks.push(blockOf(frame, begin, at))
+    if (at > begin) blocks.push(isKept ? new Uint8Array(frame.buffer, frame.byteOffset, at) : blockOf(frame, begin, at))
     return new FoundValues(format, count, blocks)
   }
 

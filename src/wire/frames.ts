@@ -303,7 +303,7 @@ export class FieldReader {
 
 /** Up to this length, a loop writes a text more quickly than a call into Node does. */
 const MAX_LOOPED = 32
-const ASCII_END = 128
+export const ASCII_END = 128
 
 /** Writes a text as UTF-8. The buffer must have room for it. @returns its length in bytes */
 export function writeText (buffer: Buffer, text: string, at: number): number {
@@ -391,7 +391,7 @@ export class FieldWriter {
   /** Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as long. */
   texts (texts: readonly string[]): this {
     const all = texts.join('')
-    this.#room(6 + 2 * texts.length + Buffer.byteLength(all))
+    this.#room(6 + 2 * texts.length + 3 * all.length)
     const buffer = this.#buffer
     let at = buffer.writeUInt16BE(texts.length, this.#end)
     for (const { length } of texts) {

@@ -9,6 +9,7 @@ import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_MEMBERS, MAX_NAME_BYTES, MAX_R
 import { ProtocolViolationError } from '../errors.js'
 import { stringsOf } from '../tables/ascii-keys.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from './figures.js'
+import { COPY_LIMIT } from './frame-writer.js'
 import { FoundValues, nothingFound } from './found-values.js'
 import { FieldReader, FieldWriter, HEAD_BYTES, MAX_UNCUT_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, typeOf } from './frames.js'
 import { BYTES_PER_COST, removalCost } from './removal.js'
@@ -667,19 +668,23 @@ export const PROBE: Message<string, Probed> = {
 
 // ---- to bytes and back ----
 
+let spareFields = new FieldWriter()
+
 /** @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is written then */
 export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBody<T>, value: T): void {
-  frames.frame(content.type, id, ...partsOf(content, value))
+  const parts = partsOf(content, value, spareFields.clear())
+  // the frame keeps long parts instead of copying them
+  if (parts.reduce((sum, { length }) => sum + length, 0) > COPY_LIMIT) spareFields = new FieldWriter()
+  frames.frame(content.type, id, ...parts)
 }
 
 /** Serialises the question now, because the memory that it points to may be reused before the message is sent. @param bytes - its approximate size */
 export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: number): Message<Q, A> {
-  const parts = partsOf(message, question, bytes)
+  const parts = partsOf(message, question, new FieldWriter(bytes))
   return { ...message, write: () => parts }
 }
 
-function partsOf<T> (content: FrameBody<T>, value: T, bytes?: number): readonly Uint8Array[] {
-  const fields = new FieldWriter(bytes)
+function partsOf<T> (content: FrameBody<T>, value: T, fields: FieldWriter): readonly Uint8Array[] {
   const rest = content.write(fields, value)
   if (rest === undefined) return [fields.bytes]
   return rest instanceof Uint8Array ? [fields.bytes, rest] : rest

@@ -1,13 +1,12 @@
 // Writes many values in the layout of COPY (messages.ts), straight from the arena: an object per value would cost more than sending it.
 
 import { MAX_COPIES_BYTES } from '../constants.js'
-import { ttlCode } from './frames.js'
+import { ASCII_END, ttlCode } from './frames.js'
 import type { Memory } from '../cache/arena.js'
 import type { ValuePacker } from '../cache/estate.js'
 
 /** Bytes per value, in addition to its key, tags and content. */
 const HEAD_BYTES = 19
-const ASCII_END = 128
 
 export class PackedValues implements ValuePacker {
   count = 0

@@ -166,6 +166,14 @@ describe('the ring', () => {
     }), { numRuns: 30 })
   })
 
+  it('names the first in succession as the owner while equal members come and go', () => {
+    const ring = new HashRing()
+    for (const peer of named(...'abcdefghijcajbdefghi')) {
+      if (!ring.removePeer(peer.id)) ring.addPeer(peer)
+      expect(owners(ring)).to.deep.equal(KEYS.map(key => ring.owners(hash32(key), 2)[0]))
+    }
+  })
+
   it('settles a tie between two peers of one name by their ids', () => {
     const [low, high] = [{ id: 'a', name: 'same', weight: 1 }, { id: 'b', name: 'same', weight: 1 }]
     for (const ring of [ringOf([low, high]), ringOf([high, low])]) {

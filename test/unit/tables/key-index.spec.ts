@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { Arena, PackedKeys } from '../../../src/cache/arena.js'
+import { AsciiKeys } from '../../../src/tables/ascii-keys.js'
 import { KeyColumn, KeyIndex } from '../../../src/tables/slots.js'
 import type { Keys } from '../../../src/tables/slots.js'
 
@@ -19,6 +20,9 @@ class Alike extends KeyIndex {
   }
 }
 
+/** A request in which `key` has the index 1. */
+const amongOthers = (key: string): AsciiKeys => new AsciiKeys(Buffer.from(`<${key}f`), [0, 1, 1 + key.length, 2 + key.length])
+
 describe('an index of keys', () => {
   for (const [name, keys] of PLACES) {
     it(`finds what a Map finds, whatever was added and deleted, with its keys ${name}`, () => {
@@ -30,7 +34,7 @@ describe('an index of keys', () => {
         for (const { key, isDeletion } of operations) {
           const slot = map.get(key)
           expect(index.find(key)).to.equal(slot)
-          if (Buffer.byteLength(key) === key.length) expect(index.findBytes(Buffer.from(`<${key}>`), 1, 1 + key.length)).to.equal(slot)
+          if (Buffer.byteLength(key) === key.length) expect(index.findBytes(amongOthers(key), 1)).to.equal(slot)
           if (isDeletion && slot !== undefined) {
             index.delete(slot)
             map.delete(key)
@@ -50,8 +54,8 @@ describe('an index of keys', () => {
 
     it(`tells bytes from a key that has the same hash, with its keys ${name}`, () => {
       const stored = keys()
-      stored.set(0, 'abc')
-      expect(['abc', 'ab', 'abcd', 'xbc', 'abx', ''].filter(key => stored.isBytes(0, Buffer.from(`<${key}c`), 1, 1 + key.length))).to.deep.equal(['abc'])
+      stored.set(0, 'abcdef')
+      expect(['abcdef', 'abcde', 'abcdefg', 'xbcdef', 'abcxef', 'abcdxf', 'abcdex', ''].filter(key => stored.isBytes(0, amongOthers(key), 1))).to.deep.equal(['abcdef'])
     })
   }
 

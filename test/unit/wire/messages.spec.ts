@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
+import { bytes as asBytes } from '../../../src/codec/built-in.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../src/constants.js'
 import { ProtocolViolationError } from '../../../src/errors.js'
 import { stringsOf } from '../../../src/tables/ascii-keys.js'
@@ -57,6 +58,30 @@ describe('frames for many keys', () => {
   it('are refused where the keys are cut off, or are not UTF-8', () => {
     const cut = asking('g', ['one', 'two']).subarray(0, -1)
     for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(GET_MANY, frame)).to.throw(ProtocolViolationError)
+  })
+
+  it('keep their keys when the next request is written before they leave', () => {
+    for (const length of [10, 16_300, 16_400, 20_000]) {
+      const frame = frameOf(frames => {
+        writeFrame(frames, 1, GET_MANY, { group: 'g', keys: ['a'.repeat(length)] })
+        writeFrame(new FrameWriter(), 2, GET_MANY, { group: 'g', keys: ['b'.repeat(length)] })
+      })
+      expect(stringsOf(readFrame(GET_MANY, frame).keys)).to.deep.equal(['a'.repeat(length)])
+    }
+  })
+
+  it('hand out values without a copy only from a small buffer that holds little else', () => {
+    const isKept = (count: number, spare: number): boolean => {
+      const bytes = new Uint8Array(100).fill(7)
+      const found = new FoundWriter()
+      for (let i = 0; i < count; i++) found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, bytes.length, Infinity, [], false)
+      const frame = frameOf(frames => { writeFrame(frames, 1, GET_MANY.answer, found.finish('f')) })
+      const arrived = Buffer.alloc(spare + frame.length).fill(frame, spare).subarray(spare)
+      const values = readFrame(GET_MANY.answer, arrived)
+      for (let i = 0; i < count; i++) expect([values.next(), values.value]).to.deep.equal([true, bytes])
+      return asBytes().decode(values.value).buffer === arrived.buffer
+    }
+    expect([isKept(100, 16), isKept(200, 16), isKept(100, 5_000)]).to.deep.equal([true, false, false])
   })
 
   it('keep their values when the next answer is written before they leave', () => {
