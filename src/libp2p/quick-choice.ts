@@ -33,7 +33,7 @@ export function chooseQuickly (connection: Connection, theirs: readonly string[]
   }
   muxer.removeEventListener('stream', onIncomingStream)
   muxer.addEventListener('stream', event => {
-    // the proposal usually is the next frame of the same message
+    // the proposal usually is the next frame of the same message. Members wait for the answer: a stream that is proposed, written and closed in one read would be reset
     rightAfter(() => {
       accept(event.detail, ours())
       onIncomingStream(event)

@@ -145,7 +145,7 @@ export class FoundValues {
       at = next
     }
     if (at !== frame.length) throw new ProtocolViolationError(`values of ${frame.length} bytes that end at ${at}`)
-    if (at > begin) blocks.push(isKept ? new Uint8Array(frame.buffer, frame.byteOffset, at) : blockOf(frame, begin, at))
+    if (at > begin) blocks.push(isKept ? aligned(frame) : blockOf(frame, begin, at))
     return new FoundValues(format, count, blocks)
   }
 
@@ -186,6 +186,12 @@ export class FoundValues {
   get value (): Uint8Array {
     return new Uint8Array(this.#buffer as ArrayBufferLike, this.#blockAt + this.#valueAt, this.#length)
   }
+}
+
+/** Moves the results up to three bytes down, over the fields that were read before them. Users make a Float32Array of a value, which must begin at a whole word. */
+function aligned ({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
+  const over = byteOffset % 4
+  return new Uint8Array(buffer, byteOffset - over, over + length).copyWithin(0, over).subarray(0, length)
 }
 
 function blockOf (frame: Uint8Array, begin: number, end: number): Uint8Array {

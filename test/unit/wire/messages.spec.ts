@@ -70,7 +70,7 @@ describe('frames for many keys', () => {
     }
   })
 
-  it('hand out values without a copy only from a small buffer that holds little else', () => {
+  it('hand out values at whole words, and without a copy only from a small buffer that holds little else', () => {
     const isKept = (count: number, spare: number): boolean => {
       const bytes = new Uint8Array(100).fill(7)
       const found = new FoundWriter()
@@ -78,7 +78,7 @@ describe('frames for many keys', () => {
       const frame = frameOf(frames => { writeFrame(frames, 1, GET_MANY.answer, found.finish('f')) })
       const arrived = Buffer.alloc(spare + frame.length).fill(frame, spare).subarray(spare)
       const values = readFrame(GET_MANY.answer, arrived)
-      for (let i = 0; i < count; i++) expect([values.next(), values.value]).to.deep.equal([true, bytes])
+      for (let i = 0; i < count; i++) expect([values.next(), values.value, values.value.byteOffset % 4]).to.deep.equal([true, bytes, 0])
       return asBytes().decode(values.value).buffer === arrived.buffer
     }
     expect([isKept(100, 16), isKept(200, 16), isKept(100, 5_000)]).to.deep.equal([true, false, false])
