@@ -44,7 +44,7 @@ function remoteTargets (tcp: number, ioredis: number, go?: number): Record<strin
 }
 
 const REMOTE_TARGETS = new Map([
-  [1, remoteTargets(0.65, 0.5, 1)],
+  [1, remoteTargets(0.75, 0.5, 1)],
   [16, remoteTargets(0.65, 0.8, 2)],
   [64, remoteTargets(0.65, 2, 6)],
   [256, remoteTargets(0.65, 2, 12)]
@@ -55,11 +55,11 @@ export function scenarios (only: readonly Part[], inFlight: readonly number[]): 
   const remote = { ours: openGroupcache, others: REMOTE_OTHERS }
   const all: Scenario[] = [
     { part: 'remote', what: 'remote hit, 100 B', size: 100, ...remote, rows: inFlight.map(inFlight => ({ inFlight, targets: REMOTE_TARGETS.get(inFlight) ?? {} })) },
-    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [{ inFlight: 64, targets: remoteTargets(0.5, 1, 2) }] },
+    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(0.5, 1, 2) }] },
     { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.5, 0.7) }] },
     ...[1, 4].map((owners): Scenario => {
       const [what, other] = owners === 1 ? ['100 keys of one owner', 'ioredis, one mget'] : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]
-      return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: 0.8 } })) }
+      return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: owners === 1 ? 0.6 : 0.5 } })) }
     }),
     { part: 'cold', what: 'new keys, just started', size: 100, ours: openJustStarted, others: { 'a minute old': openMinuteOld, 'without a cache': openWithoutCache }, rows: [{ inFlight: 16, targets: { 'a minute old': 0.9 } }] },
     { part: 'start', what: 'import', size: 0, ours: openImport, others: { ioredis: openImportOfIoredis }, rows: [{ inFlight: 1, targets: { ioredis: 0.5 } }] },

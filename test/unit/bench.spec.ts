@@ -39,7 +39,7 @@ describe('the options of the bench', () => {
 describe('the scenarios of the bench', () => {
   it('have all targets, for contestants that take part', () => {
     const rows = scenarios(PARTS, [1, 16, 64, 256]).flatMap(({ others, rows }) => rows.map(row => ({ row, others: Object.keys(others) })))
-    expect(rows).to.have.length(14)
+    expect(rows).to.have.length(16)
     for (const { row, others } of rows) {
       expect(Object.keys(row.targets)).to.not.deep.equal([])
       expect(others).to.include.members(Object.keys(row.targets))
