@@ -103,6 +103,12 @@ export class Entry<V> {
     return this.#ahead === undefined ? this.#share(codec.decode(this.#bytesFor(codec))) : this.#takeAhead(this.#ahead)
   }
 
+  /** The kept value in the common cases, which need no codec; undefined in all others. @param isOwnTop - as {@link valueWithOwnTop}, otherwise as {@link value} */
+  ready (isOwnTop: boolean): V | undefined {
+    if (this.#row !== undefined) return isOwnTop ? this.#row.copy() : undefined
+    return isOwnTop && this.#shared === undefined ? this.plain : this.#decoded
+  }
+
   #bytesFor (codec: Codec<V>): Uint8Array {
     return this.#bytes ?? (onlyReads(codec) ? this.#view() : this.bytes)
   }
@@ -281,8 +287,12 @@ class Row<V> {
 
   copy (): V {
     const copy = { ...this.#parts }
-    for (const name of this.#dates) copy[name] = new Date((copy[name] as Date).getTime())
+    if (this.#dates !== NO_NAMES) this.#copyDates(copy)
     return copy as V
+  }
+
+  #copyDates (copy: Record<string, unknown>): void {
+    for (const name of this.#dates) copy[name] = new Date((copy[name] as Date).getTime())
   }
 }
 

@@ -360,7 +360,10 @@ export class GroupMemory<V> implements Tenant {
   /** Decodes an entry, and counts the decoded value's memory while it is kept. Throws what the codec throws. */
   decode (key: string, entry: Entry<V>): V {
     if (this.#isCloned) return entry.copy(this.#codec)
-    if (entry.plain !== undefined) return entry.plain
+    return entry.ready(this.#ownTops !== 'none') ?? this.#decodeAndCount(key, entry)
+  }
+
+  #decodeAndCount (key: string, entry: Entry<V>): V {
     if (entry.isDecoded) return this.#valueOf(entry)
     const value = this.#valueOf(entry)
     if (!entry.isDecoded) return value
