@@ -16,7 +16,6 @@ import { parseArgs } from 'node:util'
 import { bootstrap, createGroupcache, host } from 'groupcache'
 import { freePort } from '../examples/free-ports.js'
 import { until } from '../test/support/until.js'
-import { endWorkers, startWorkers } from '../test/support/worker-process.js'
 import { STALL, printShares, printTimes } from './membership-figures.js'
 import type { WorkerProcess } from '../test/support/worker-process.js'
 
@@ -35,6 +34,9 @@ const SETTLE = 6_000
 
 // ---- five processes ----
 
+/** Loaded late: it starts the tests' clock, whose timer would cost an idle node half as much again. */
+const workerProcesses = () => import('../test/support/worker-process.js')
+
 type Fleet = [victim: WorkerProcess, ...survivors: WorkerProcess[]]
 
 /** Milliseconds since `from` at which the first and the last of them was told. */
@@ -46,7 +48,7 @@ async function told (event: string, victim: WorkerProcess, survivors: readonly W
 }
 
 async function fleet (): Promise<Fleet> {
-  const workers = await startWorkers(5, { cluster: randomUUID(), discovery: 'host' })
+  const workers = await (await workerProcesses()).startWorkers(5, { cluster: randomUUID(), discovery: 'host' })
   await delay(SETTLE)
   return workers as Fleet
 }
@@ -89,7 +91,7 @@ async function stall (): Promise<void> {
     await delay(STALL.running)
   }
   const losses = [victim, ...others].flatMap(({ events }) => events).filter(({ event }) => event === 'member:fail').length
-  await endWorkers()
+  await (await workerProcesses()).endWorkers()
   console.log(`members held dead while one of five stands still for ${STALL.stopped} ms, ${STALL.times} times: ${losses}`)
 }
 
@@ -173,7 +175,7 @@ if (values.run !== undefined) {
     for (let i = 0; i < rounds; i++) {
       process.stderr.write(`\r${name} ${i + 1}/${rounds}  `)
       for (const [what, ms] of Object.entries(await round())) (found[what] ??= []).push(ms)
-      await endWorkers()
+      await (await workerProcesses()).endWorkers()
     }
     process.stderr.write('\r')
     for (const [what, times] of Object.entries(found)) printTimes(what, times)

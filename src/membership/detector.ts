@@ -113,7 +113,10 @@ export class Detector {
     const { transport, timers, timing, clock } = this.#init
     const begin = clock.now()
     const direct = transport.ping(id, timeout)
-    const first = await Promise.race([direct, timers.pause(timeout * DIRECT_SHARE).then(() => 'late' as const)])
+    const late = Promise.withResolvers<'late'>()
+    const timer = timers.after(timeout * DIRECT_SHARE, () => { late.resolve('late') })
+    const first = await Promise.race([direct, late.promise])
+    timers.cancel(timer)
     if (first === true) {
       this.health.better()
       return true

@@ -54,12 +54,17 @@ export class Timers {
     this.#random = random
   }
 
-  after (ms: number, task: () => void): void {
+  after (ms: number, task: () => void): Timer {
     const timer = this.#clock.setTimeout(() => {
       this.#running.delete(timer)
       task()
     }, ms)
     this.#running.add(timer)
+    return timer
+  }
+
+  cancel (timer: Timer): void {
+    if (this.#running.delete(timer)) this.#clock.clearTimeout(timer)
   }
 
   /** Runs `task` every `ms` ± 10 %, so that members that started together do not act together. */

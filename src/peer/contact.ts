@@ -215,6 +215,7 @@ export class Silence {
 
   stop (): void {
     if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#timer = undefined
   }
 
   readonly #look = (): void => {

@@ -254,6 +254,8 @@ export class Requester {
     // settle before deleting: if the frame is not a valid answer, close() must still find the request and reject it
     request.settle(frame, this.#contact.lease)
     this.#open.delete(request)
+    // an idle process should not wake for nothing. After other requests the timer stays, for the next one
+    if (request === this.#lastPing && this.#open.size === 0) this.#silence?.stop()
   }
 }
 

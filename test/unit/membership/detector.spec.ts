@@ -64,6 +64,12 @@ function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false):
 const TIMEOUT = TIMINGS.lan.probeTimeout
 
 describe('a probe', () => {
+  it('that is answered leaves no timer', async () => {
+    const { clock, detector, heard } = start(['x'])
+    await detector.probe('x')
+    expect([heard, clock.timers]).to.deep.equal([['x'], 0])
+  })
+
   it('that is not answered says nothing of the member while this process is behind with its handshakes, for a minute', async () => {
     const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
     behaviour.set('x', 'silent')

@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Requester, ValueRequest } from '../../../src/peer/requester.js'
+import { PING, writeFrame } from '../../../src/wire/messages.js'
 import { PEER, plain } from '../../support/asking-end.js'
 import { advanceAnswering, pings, standStill } from '../../support/contact.js'
 import { FakeClock } from '../../support/fake-clock.js'
@@ -38,6 +39,19 @@ describe('a silent peer', () => {
     await end.clock.advance(5_000)
     expect([await briefly, await long, isOver]).to.deep.equal(['1000 PeerUnreachableError', '4000 PeerUnreachableError', false])
     expect(end.silences).to.deep.equal([1_000, 4_000])
+  })
+
+  it('is not looked for once a lone ping is answered, and again from the next request on', async () => {
+    const end = start()
+    const pinged = end.requester.call(PING, undefined)
+    await end.clock.advance(100)
+    const { timers } = end.clock
+    end.stream.receive(written(frames => { for (const { id } of end.stream.requests) writeFrame(frames, id, PING.answer, undefined) }))
+    await pinged
+    expect(end.clock.timers).to.equal(timers - 1)
+    const briefly = ask(end, 'briefly')
+    await end.clock.advance(1_000)
+    expect(await briefly).to.equal('1100 PeerUnreachableError')
   })
 
   it('is not waited for any more by who comes later', async () => {
