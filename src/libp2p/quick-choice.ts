@@ -28,7 +28,7 @@ const MAX_PROPOSAL_BYTES = HEADER.length + 128
 export function chooseQuickly (connection: Connection, theirs: readonly string[], ours: () => readonly string[]): void {
   const { muxer, onIncomingStream } = connection as Partial<NegotiatingConnection>
   if (typeof onIncomingStream !== 'function' || !Object.hasOwn(connection, 'onIncomingStream') || muxer?.listenerCount('stream') !== 1) {
-    lapsed('libp2p', 'a new connection costs a sixth more')
+    lapsed('libp2p', 'a new connection costs some percent more')
     return
   }
   muxer.removeEventListener('stream', onIncomingStream)
