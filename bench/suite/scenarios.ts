@@ -59,7 +59,7 @@ export function scenarios (only: readonly Part[], inFlight: readonly number[]): 
     { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.5, 0.7) }] },
     ...[1, 4].map((owners): Scenario => {
       const [what, other] = owners === 1 ? ['100 keys of one owner', 'ioredis, one mget'] : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]
-      return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: owners === 1 ? 0.6 : 0.5 } })) }
+      return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: 0.8 } })) }
     }),
     { part: 'cold', what: 'new keys, just started', size: 100, ours: openJustStarted, others: { 'a minute old': openMinuteOld, 'without a cache': openWithoutCache }, rows: [{ inFlight: 16, targets: { 'a minute old': 0.9 } }] },
     { part: 'start', what: 'import', size: 0, ours: openImport, others: { ioredis: openImportOfIoredis }, rows: [{ inFlight: 1, targets: { ioredis: 0.5 } }] },

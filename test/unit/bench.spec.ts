@@ -44,8 +44,8 @@ describe('the scenarios of the bench', () => {
       expect(Object.keys(row.targets)).to.not.deep.equal([])
       expect(others).to.include.members(Object.keys(row.targets))
     }
-    expect(rows.map(({ row }) => row.targets['raw TCP'])).to.deep.equal([0.65, 0.65, 0.65, 0.65, 0.5, 0.5, ...new Array<undefined>(8).fill(undefined)])
-    expect(rows.map(({ row }) => row.targets['Go groupcache'])).to.deep.equal([1, 2, 6, 12, 2, ...new Array<undefined>(9).fill(undefined)])
+    expect(rows.map(({ row }) => row.targets['raw TCP'])).to.deep.equal([0.75, 0.65, 0.65, 0.65, undefined, undefined, 0.5, 0.5, ...new Array<undefined>(8).fill(undefined)])
+    expect(rows.map(({ row }) => row.targets['Go groupcache'])).to.deep.equal([1, 2, 6, 12, undefined, undefined, 2, ...new Array<undefined>(9).fill(undefined)])
   })
 
   it('are those that are asked for, and rows without a target beside', () => {
