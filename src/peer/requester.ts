@@ -45,6 +45,8 @@ export interface RequesterInit {
  * one half while this process works on the other, instead of taking turns. 16 to 256 loops with one request open each get twice the throughput this way. A half smaller than this is not worth a write of its own.
  */
 const MIN_HALF = 8
+/** Milliseconds without any request but pings, after which a stream is idle. */
+const IDLE_AFTER = 10_000
 
 export class Requester {
   /** What the peer understands on this stream. */
@@ -61,6 +63,8 @@ export class Requester {
   /** The most requests that were open when data arrived, since the last check of SilenceWatch. */
   #usual = 0
   #lastPing: OpenRequest | undefined
+  /** When the stream opened, or the last request but a ping was sent. */
+  #usedAt: number
   #closedWith: Error | undefined
   readonly #watch: SilenceWatch
   readonly #silence: Silence | undefined
@@ -69,6 +73,7 @@ export class Requester {
     this.minor = minorOf(stream)
     this.#stream = stream
     this.#clock = clock
+    this.#usedAt = clock.now()
     this.#onClose = onClose
     this.#observer = observer
     this.#contact = new Contact(peer, timeout)
@@ -203,6 +208,7 @@ export class Requester {
     if (size > 0 && this.#contact.isLost(now)) this.close(lostTouch(size))
     this.#open.number(request)
     request.sentAt = now
+    if (request !== this.#lastPing) this.#usedAt = now
     try {
       if (this.#closedWith !== undefined) throw this.#closedWith
       if (max !== undefined) this.#checkRoom(max)
@@ -254,8 +260,8 @@ export class Requester {
     // settle before deleting: if the frame is not a valid answer, close() must still find the request and reject it
     request.settle(frame, this.#contact.lease)
     this.#open.delete(request)
-    // an idle process should not wake for nothing. After other requests the timer stays, for the next one
-    if (request === this.#lastPing && this.#open.size === 0) this.#silence?.stop()
+    // an idle process should not wake for nothing. On a stream in use the timer stays, for the next request
+    if (this.#open.size === 0 && request.sentAt - this.#usedAt >= IDLE_AFTER) this.#silence?.stop()
   }
 }
 

@@ -41,8 +41,9 @@ describe('a silent peer', () => {
     expect(end.silences).to.deep.equal([1_000, 4_000])
   })
 
-  it('is not looked for once a lone ping is answered, and again from the next request on', async () => {
+  it('is not looked for once a ping on an idle stream is answered, and again from the next request on', async () => {
     const end = start()
+    await end.clock.advance(10_000)
     const pinged = end.requester.call(PING, undefined)
     await end.clock.advance(100)
     const { timers } = end.clock
@@ -51,7 +52,7 @@ describe('a silent peer', () => {
     expect(end.clock.timers).to.equal(timers - 1)
     const briefly = ask(end, 'briefly')
     await end.clock.advance(1_000)
-    expect(await briefly).to.equal('1100 PeerUnreachableError')
+    expect(await briefly).to.equal('11100 PeerUnreachableError')
   })
 
   it('is not waited for any more by who comes later', async () => {
