@@ -137,7 +137,7 @@ export class EntryStore<V> implements Home {
     return this.#getByIndex(key)
   }
 
-  /** The rarer half of {@link get}. Apart from it, the other half is short enough for V8 to inline. */
+  /** Finds a key that has no shared entry. This method keeps {@link get} short enough for V8 to inline. */
   #getByIndex (key: string): Entry<V> | undefined {
     const slot = this.#index.find(key)
     if (slot === undefined) return undefined

@@ -33,7 +33,7 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** Limits the keys under way at a time. It shrinks when a get is refused for overload. */
   #most = MAX_BATCH_KEYS
   #isBeginning = false
-  /** Found out once for the keys that begin together. */
+  /** The batch asks its group once for all keys that begin together. */
   #mayAskMany: boolean | undefined
   /** How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may loads. */
   #mayBegin = MAX_BATCH_KEYS

@@ -315,7 +315,7 @@ export class GroupHandle<V> implements Group<V> {
     checkGetOptions(options)
     const { clock } = this.#init
     const { signal, timeout } = options
-    const batch = new Batch(this.#group, keys.slice(), endsAtFailure)
+    const batch = new Batch(this.#group, [...keys], endsAtFailure)
     const listenNoMore = onAbortOf(signal, () => { batch.abort(abortReason(signal)) })
     const timer = timeout === undefined ? undefined : clock.setTimeout(() => { batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`)) }, timeout)
     try {

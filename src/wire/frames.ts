@@ -317,7 +317,7 @@ export function writeText (buffer: Buffer, text: string, at: number): number {
   return length
 }
 
-// Fields written one after the other into a buffer that grows: for frames that are not written often.
+// Fields written one after the other into a buffer that grows.
 const FIRST_BYTES = 128
 
 export class FieldWriter {

@@ -668,6 +668,7 @@ export const PROBE: Message<string, Probed> = {
 
 // ---- to bytes and back ----
 
+/** {@link writeFrame} reuses this writer, which saves a buffer for each frame. */
 let spareFields = new FieldWriter()
 
 /** @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is written then */
