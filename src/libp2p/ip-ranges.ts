@@ -4,15 +4,21 @@
 import { BlockList } from 'node:net'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-const LOOPBACK = ranges('127.0.0.0/8', '::1/128')
+const loopback = ranges('127.0.0.0/8', '::1/128')
 
 /** The ranges in IANA's registries of special-purpose addresses that are not globally reachable. */
-const PRIVATE = ranges(
+const notGlobal = ranges(
   '0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.0.0.0/24', '192.0.2.0/24', '192.168.0.0/16', '198.18.0.0/15', '198.51.100.0/24', '203.0.113.0/24', '240.0.0.0/4',
   '::/128', '::1/128', '64:ff9b:1::/48', '100::/64', '2001:db8::/32', 'fc00::/7', 'fe80::/10'
 )
 
-function ranges (...all: string[]): BlockList {
+/** Makes the list at its first use: a member that does not listen may never need it. */
+function ranges (...all: string[]): () => BlockList {
+  let list: BlockList | undefined
+  return () => list ??= listOf(all)
+}
+
+function listOf (all: string[]): BlockList {
   const list = new BlockList()
   for (const range of all) {
     const [net = '', bits] = range.split('/')
@@ -24,12 +30,12 @@ function ranges (...all: string[]): BlockList {
 export function isLoopback (address: Multiaddr): boolean {
   const [first] = address.getComponents()
   // a look-up in ranges takes some microseconds, and host() asks for each address that it hears
-  return first?.name === 'ip4' ? first.value?.startsWith('127.') === true : isIn(address, LOOPBACK)
+  return first?.name === 'ip4' ? first.value?.startsWith('127.') === true : isIn(address, loopback())
 }
 
 /** Loopback included. */
 export function isPrivate (address: Multiaddr): boolean {
-  return isIn(address, PRIVATE)
+  return isIn(address, notGlobal())
 }
 
 /** Whether an address begins with an IP that is in one of some ranges. */

@@ -1,9 +1,8 @@
 // Keeps account of each peer: what it has under way here over all its streams and connections, what it may still ask for, and which rules it broke.
 
-import { LRUCache } from 'lru-cache'
 import { MAX_LONG_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS, MAX_FORGIVEN_OFFENCES, MAX_OFFENDERS, MAX_REFUSAL, MIN_REFUSAL, OFFENCES_KEPT_FOR, OFFENCE_WINDOW } from '../constants.js'
 import { OverloadedError, ProtocolViolationError } from '../errors.js'
-import { LeakyCount } from '../limits.js'
+import { LeakyCount, putLast } from '../limits.js'
 import { RATES } from '../wire/messages.js'
 import { Share } from './fair-turns.js'
 import type { Clock, Timer } from '../clock.js'
@@ -161,7 +160,7 @@ export class Offences {
   /** Ordered by `since`, oldest first. At most MAX_OFFENDERS. */
   readonly #offenders = new Map<string, Offender>()
   /** By peer id, when {@link remark} last logged the peer. */
-  readonly #remarkedAt = new LRUCache<string, number>({ max: MAX_OFFENDERS })
+  readonly #remarkedAt = new Map<string, number>()
 
   constructor (init: OffencesInit) {
     this.#init = init
@@ -186,7 +185,7 @@ export class Offences {
   remark (id: string, what: string): void {
     const now = this.#init.clock.now()
     if (this.isRefused(id) || now - (this.#remarkedAt.get(id) ?? -Infinity) < OFFENCE_WINDOW) return
-    this.#remarkedAt.set(id, now)
+    putLast(this.#remarkedAt, id, now, MAX_OFFENDERS)
     this.#init.log(CUT_OFF, id, what)
   }
 

@@ -4,7 +4,6 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, multiaddr } from '@multiformats/multiaddr'
 import { networkInterfaces } from 'node:os'
-import { fromString } from 'uint8arrays/from-string'
 import { messageOf, show } from '../errors.js'
 import { putLast } from '../limits.js'
 import type { PeerId } from '@libp2p/interface'
@@ -94,18 +93,13 @@ export function parsePeerId (text: string): PeerId | undefined {
 
 /** Matches the text of an Ed25519 peer id. The characters are checked here because the decoder accepts some that are not base58 digits. */
 const ED25519_TEXT = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
-/** The first bytes of such an id: an identity multihash of 36 bytes, which holds an Ed25519 key of 32 bytes. */
-const ED25519 = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]
-const ED25519_BYTES = 38
+/** The ids of the keys whose bytes are all 0 and all 255. Base58's digits are in the order of ASCII, so the texts between these are the ids of all other keys. */
+const FIRST_ED25519 = '12D3KooW9pNAk8aiBuGVQtWRdbkLmo5qVL3e2h5UxbN2Nz9ttwiw'
+const LAST_ED25519 = '12D3KooWT3gYEvLJyx1FyyHqrmvdy1tMjpgxmu9aSeKMEuafQtyC'
 
 /** Whether this is a peer id in the form that libp2p itself writes. An id has several forms, and one peer must not be taken for two. */
 export function isPeerIdText (text: string): boolean {
-  if (parsed.has(text)) return true
-  // fast path for nearly all ids: these bytes have only one text, and parsing the key and printing it again takes three times as long
-  if (ED25519_TEXT.test(text)) {
-    const bytes = fromString(text, 'base58btc')
-    if (bytes.length === ED25519_BYTES && ED25519.every((byte, i) => bytes[i] === byte)) return true
-  }
+  if (ED25519_TEXT.test(text) && text >= FIRST_ED25519 && text <= LAST_ED25519) return true
   return parsePeerId(text)?.toString() === text
 }
 

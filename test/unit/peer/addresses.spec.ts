@@ -30,6 +30,11 @@ describe('the text of a peer id', () => {
     }))
   })
 
+  it('is that of the first and of the last key, and not the text beyond them', () => {
+    const ids = [[0x1f, 255], [0x20, 0], [0x20, 255], [0x21, 0]].map(([length = 0, byte = 0]) => text([...ED25519.slice(0, -1), length, ...new Uint8Array(32).fill(byte)]))
+    expect(ids.map(isPeerIdText)).to.deep.equal([false, true, true, false])
+  })
+
   it('is that of the hash of another key', () => {
     const id = 'QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC'
     expect([isPeerIdText(id), isCanonical(id)]).to.deep.equal([true, true])
