@@ -16,6 +16,7 @@
 
 import './polyfills.js'
 import { outside } from './outside.js'
+import * as security from './security/cluster-security.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
 import type { ClusterSecurity, ClusterSecurityInit } from './security/cluster-security.js'
 
@@ -45,7 +46,7 @@ export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, Gr
 export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './interface/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
-// libp2p is most of the code to load. These functions import it lazily, so a process that starts no node does not load it.
+// libp2p is most of the code to load. This function imports it lazily, so a process that starts no node does not load it.
 
 /**
  * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub.
@@ -73,6 +74,5 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
  * @throws InvalidParametersError when an option is wrong; it never shows a secret
  */
 export async function clusterSecurity (init?: ClusterSecurityInit): Promise<ClusterSecurity> {
-  const security = await outside(() => import('./security/cluster-security.js'))
   return security.clusterSecurity(init)
 }

@@ -1,9 +1,9 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
-import { Packr, RESET_BUFFER_MODE } from 'msgpackr'
 import { DEFAULT_FORMAT } from '../constants.js'
 import { builtIn, onlyReading } from './built-in.js'
 import { fromPlain, isPlainText, toPlain } from './kinds.js'
+import { NATIVE_AFTER_BYTES, Packr, RESET_BUFFER_MODE, Unpackr, loadNative } from './msgpackr.js'
 import { isPlainList } from './plain-list.js'
 import type { Codec } from '../interface/group.js'
 import type { Tell } from './kinds.js'
@@ -24,11 +24,14 @@ const MAX_DEPTH = 500
 export function messagePack<V> (): Codec<V> {
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
-  const packr = new Packr(options)
+  const unpackr = new Unpackr(options)
+  // a process that only reads needs none
+  let packr: InstanceType<typeof Packr> | undefined
   const encode = (value: V, tell: Tell = () => {}): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
     const plain = isPlain(value, 0) ? value : toPlain(value, tell)
+    packr ??= new Packr(options)
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
     let encoded: Uint8Array
@@ -45,7 +48,7 @@ export function messagePack<V> (): Codec<V> {
   return onlyReading(builtIn(DEFAULT_FORMAT, {
     encode: value => encode(value),
     decode (bytes) {
-      const value = unpack(packr, bytes)
+      const value = unpack(unpackr, bytes)
       return (isPlainlyRead(value) ? value : fromPlain(value)) as V
     }
   }, encode))
@@ -53,14 +56,16 @@ export function messagePack<V> (): Codec<V> {
 
 /** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */
 const desk = Buffer.alloc(1_024)
+let bytesUntilNative = NATIVE_AFTER_BYTES
 
 /** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
-function unpack (packr: Packr, bytes: Uint8Array): unknown {
+function unpack (unpackr: InstanceType<typeof Unpackr>, bytes: Uint8Array): unknown {
   const { length } = bytes
-  if (length === 0 || length > desk.length) return packr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
+  if (bytesUntilNative > 0 && (bytesUntilNative -= length) <= 0) loadNative()
+  if (length === 0 || length > desk.length) return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
   desk.set(bytes)
   try {
-    return packr.unpack(desk, length)
+    return unpackr.unpack(desk, length)
   } finally {
     // a broken value may point beyond its end, and must not find another one there
     Uint8Array.prototype.fill.call(desk, 0, 0, length)

@@ -6,7 +6,7 @@
 //          Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the number of the part. Also sealed: whether it is the last.
 //   in the parts together: records, each with its length in 4 bytes, as MessagePack
 
-import { Packr } from 'msgpackr'
+import { Packr } from '../codec/msgpackr.js'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { MAX_VALUE_BYTES } from '../constants.js'
 import { release } from '../tables/release.js'
@@ -52,7 +52,9 @@ const LAST = 2 ** 31
 const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
 /** Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised yet. */
 const RECORDS_AT_ONCE = 32
-const packr = new Packr({ useRecords: false, moreTypes: false })
+let made: InstanceType<typeof Packr> | undefined
+/** Most processes have no folder, and need none. */
+const packr = (): InstanceType<typeof Packr> => made ??= new Packr({ useRecords: false, moreTypes: false })
 
 /** Seals or opens the parts of one file, in order. */
 class Seal {
@@ -112,7 +114,7 @@ export class SealedWriter {
 
   /** Adds a record, and copies its bytes. @returns a promise, if the caller has to wait before it adds more */
   add (record: unknown): Promise<void> | undefined {
-    const bytes = packr.pack(record)
+    const bytes = packr().pack(record)
     const length = Buffer.alloc(4)
     length.writeUInt32BE(bytes.length)
     this.#waiting.push(length, bytes)
@@ -158,7 +160,7 @@ export async function * readSealed (storage: Storage, path: string, keys: readon
       // a record that began in earlier parts has been copied by now
       if (found.length > 0) for (const spent of parts.splice(0)) release(spent)
       parts.push(part)
-      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) yield found.slice(i, i + RECORDS_AT_ONCE).map((record): unknown => packr.unpack(record))
+      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) yield found.slice(i, i + RECORDS_AT_ONCE).map((record): unknown => packr().unpack(record))
     }
   } finally {
     await bytes.close()

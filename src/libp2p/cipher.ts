@@ -1,10 +1,9 @@
 // Chooses the quickest implementation of Noise's cipher, ChaCha20-Poly1305, for each message. All three write the same bytes.
 //
-//   Node's       is quickest for long messages, but takes as long to set up as to encrypt 10 kB. Bun and Node in FIPS mode lack it
+//   Node's       is quickest for long messages, but takes as long to set up as to encrypt 10 kB
 //   libsodium    is quickest for short ones. It takes 20 ms to load and some megabytes, so only a busy process loads it
-//   Noise's own  takes four times as long as libsodium, and serves until then
+//   Noise's own  stands in for Node's, which Bun and Node in FIPS mode lack
 
-import { asCrypto } from '@libp2p/noise/crypto'
 import { createCipheriv, createDecipheriv, getCiphers, randomInt } from 'node:crypto'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { systemClock } from '../clock.js'
@@ -18,40 +17,47 @@ export type BytesOrList = Uint8Array | Uint8ArrayList
 const NAME = 'chacha20-poly1305'
 export const TAG_BYTES = 16
 const WITH_TAG = { authTagLength: TAG_BYTES }
-/** Node's cipher is quicker than Noise's own from this length on, and quicker than libsodium beyond the next. */
-const MIN_NODE_BYTES = 1_200
+/** Node's cipher is quicker than libsodium beyond this length. */
 const MAX_SODIUM_BYTES = 5 * 1024
 /** A process is busy if its short messages have so many bytes within so many milliseconds. With fewer, libsodium would not save the time of its loading. */
 export const BUSY = { bytes: 2_000_000, within: 10_000 }
 /** Each message counts for this many bytes more than it has. */
-const BYTES_PER_MESSAGE = 200
+const BYTES_PER_MESSAGE = 500
 
-export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' | 'chaCha20Poly1305Decrypt'> {
+type ChaCha = Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' | 'chaCha20Poly1305Decrypt'>
+
+export function hasNodeCipher (): boolean {
+  return getCiphers().includes(NAME)
+}
+
+export class Cipher implements ChaCha {
   /** Settles when libsodium is in use, or has failed to load. Undefined until it is needed. */
   loading: Promise<void> | undefined
   readonly #clock: Pick<Clock, 'now'>
-  readonly #minNodeBytes: number
+  readonly #standIn: ChaCha | undefined
   #sodium: Sodium | undefined
   /** Counts the bytes of short messages since `#countedFrom`. */
   #count = 0
   #countedFrom = 0
 
-  /** @param ciphers - what `node:crypto` has */
-  constructor (ciphers: readonly string[] = getCiphers(), clock: Pick<Clock, 'now'> = systemClock) {
+  /** @param standIn - takes the place of Node's cipher */
+  constructor (standIn?: ChaCha, clock: Pick<Clock, 'now'> = systemClock) {
     this.#clock = clock
-    this.#minNodeBytes = ciphers.includes(NAME) ? MIN_NODE_BYTES : Infinity
+    this.#standIn = standIn
   }
 
   readonly chaCha20Poly1305Encrypt = (plain: BytesOrList, nonce: Uint8Array, context: Uint8Array, key: Uint8Array): BytesOrList => {
     const bytes = joined(plain)
     const sodium = this.#sodiumFor(bytes.length, context)
     if (sodium !== undefined) return sodium.encrypt(bytes, nonce, key)
-    if (bytes.length < this.#minNodeBytes) return asCrypto.chaCha20Poly1305Encrypt(bytes, nonce, context, key)
+    if (this.#standIn !== undefined) return this.#standIn.chaCha20Poly1305Encrypt(bytes, nonce, context, key)
     const cipher = createCipheriv(NAME, key, nonce, WITH_TAG)
     if (context.length > 0) cipher.setAAD(context, { plaintextLength: bytes.length })
     const encrypted = cipher.update(bytes)
     cipher.final()
-    return new Uint8ArrayList(encrypted, cipher.getAuthTag())
+    const parts = [encrypted, cipher.getAuthTag()]
+    // copying a short message costs less than a list
+    return bytes.length > MAX_SODIUM_BYTES ? new Uint8ArrayList(...parts) : Buffer.concat(parts)
   }
 
   /** @param to - memory that the result may be written to @throws when the message was changed, or has another key or nonce */
@@ -61,7 +67,7 @@ export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' 
     if (length < 0) throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${bytes.length}`)
     const sodium = this.#sodiumFor(length, context)
     if (sodium !== undefined) return sodium.decrypt(bytes, nonce, key, to ?? Buffer.allocUnsafe(length))
-    if (length < this.#minNodeBytes) return asCrypto.chaCha20Poly1305Decrypt(bytes, nonce, context, key, to ?? Buffer.allocUnsafe(length))
+    if (this.#standIn !== undefined) return this.#standIn.chaCha20Poly1305Decrypt(bytes, nonce, context, key, to ?? Buffer.allocUnsafe(length))
     const decipher = createDecipheriv(NAME, key, nonce, WITH_TAG)
     if (context.length > 0) decipher.setAAD(context, { plaintextLength: length })
     decipher.setAuthTag(bytes.subarray(length))
@@ -90,7 +96,7 @@ export class Cipher implements Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' 
       const { default: load } = await import('libsodium') as { default: (options: object) => Promise<SodiumModule> }
       this.#sodium = new Sodium(await load({ getRandomValue: () => randomInt(2 ** 32) }))
     } catch (err) {
-      lapsed('libsodium', `it did not load (${messageOf(err)}), so small requests cost a tenth more`)
+      lapsed('libsodium', `it did not load (${messageOf(err)}), so small requests cost more`)
     }
   }
 }

@@ -9,8 +9,7 @@ type KeyBytes = Parameters<ICryptoInterface['generateX25519SharedKey']>[0]
 
 export type HandshakeKeys = Pick<ICryptoInterface, 'generateX25519KeyPair' | 'generateX25519SharedKey' | 'getHKDF'>
 
-/** @param fallback - for keys that were not made here */
-export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
+export function handshakeKeys (): HandshakeKeys {
   const made = new WeakMap<KeyBytes, KeyObject>()
   return {
     generateX25519KeyPair (): KeyPair {
@@ -21,7 +20,7 @@ export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
     },
     generateX25519SharedKey (privateKey, publicKey) {
       const key = made.get(privateKey)
-      if (key === undefined) return fallback.generateX25519SharedKey(privateKey, publicKey)
+      if (key === undefined) throw new TypeError('expected a private key of generateX25519KeyPair(), got another one')
       const x = Buffer.from(publicKey.subarray()).toString('base64url')
       return diffieHellman({ privateKey: key, publicKey: createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x } }) })
     },
@@ -35,9 +34,10 @@ export function handshakeKeys (fallback: HandshakeKeys): HandshakeKeys {
 /** Whether this runtime supports all operations of {@link HandshakeKeys}. */
 export function areKeysKept (keys: HandshakeKeys): boolean {
   try {
-    const [one, other] = [keys.generateX25519KeyPair(), keys.generateX25519KeyPair()]
-    const [here, there] = [keys.generateX25519SharedKey(one.privateKey, other.publicKey), keys.generateX25519SharedKey(other.privateKey, one.publicKey)]
-    return here.length === 32 && Buffer.compare(here, there) === 0 && keys.getHKDF(here, new Uint8Array())[2].length === 32
+    const { privateKey, publicKey } = keys.generateX25519KeyPair()
+    // a public key is what its private key shares with the curve's base point
+    const shared = keys.generateX25519SharedKey(privateKey, new Uint8Array(32).fill(9, 0, 1))
+    return Buffer.compare(shared, publicKey) === 0 && keys.getHKDF(shared, new Uint8Array())[2].length === 32
   } catch {
     return false
   }

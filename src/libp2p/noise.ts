@@ -5,13 +5,13 @@
 // and, as the other end wakes up for two bytes, two reads there. Joined, they are one.
 
 import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
-import { defaultCrypto } from '@libp2p/noise/crypto'
-import { Cipher } from './cipher.js'
+import { createHash } from 'node:crypto'
+import { Cipher, hasNodeCipher } from './cipher.js'
 import { areKeysKept, handshakeKeys } from './handshake-keys.js'
 import { lapsed } from './lapsed.js'
 import type { Introductions } from './introductions.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
-import type { NoiseInit } from '@libp2p/noise'
+import type { ICryptoInterface } from '@libp2p/noise'
 
 /** The largest Noise message, with its length. Longer data holds several messages, and is not worth copying. */
 const MAX_JOINED_BYTES = 2 + 65_535
@@ -158,11 +158,21 @@ export class NoiseMessages implements Decoder {
 // ---- the cryptography that Noise uses ----
 
 /** All nodes of a process share it, so that libsodium is loaded once. */
-let cipher: Cipher | undefined
+let shared: Promise<ICryptoInterface> | undefined
 
-/** Options for every `noise()`. */
-export function noiseInit (): NoiseInit {
-  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = cipher ??= new Cipher()
-  const keys = handshakeKeys(defaultCrypto)
-  return { crypto: { ...defaultCrypto, chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt, ...(areKeysKept(keys) ? keys : {}) } }
+/** The option `crypto`, which every `noise()` must get: our packed copy lacks Noise's default. */
+export function noiseCrypto (): Promise<ICryptoInterface> {
+  return shared ??= cryptoFor({ hasCipher: hasNodeCipher(), hasKeys: areKeysKept(handshakeKeys()) })
+}
+
+/** Takes all from `node:crypto`. Loads Noise's own cryptography only if this runtime lacks something. */
+export async function cryptoFor ({ hasCipher, hasKeys }: { hasCipher: boolean, hasKeys: boolean }): Promise<ICryptoInterface> {
+  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = new Cipher(hasCipher ? undefined : (await import('@libp2p/noise/crypto')).asCrypto)
+  return {
+    ...hasKeys ? handshakeKeys() : (await import('@libp2p/noise/crypto')).defaultCrypto,
+    chaCha20Poly1305Encrypt,
+    chaCha20Poly1305Decrypt,
+    hashSHA256: data => createHash('sha256').update(data.subarray()).digest(),
+    generateX25519KeyPairFromSeed () { throw new TypeError('expected no staticNoiseKey: each member makes its own') }
+  }
 }

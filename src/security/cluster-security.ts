@@ -8,7 +8,7 @@ import { systemClock } from '../clock.js'
 import { DEFAULT_CLUSTER, MAX_SECRETS, MIN_SECRET_BYTES, FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../constants.js'
 import { show } from '../errors.js'
 import { signingOnce } from '../libp2p/handshake-keys.js'
-import { LeanEncrypter, noiseInit } from '../libp2p/noise.js'
+import { LeanEncrypter, noiseCrypto } from '../libp2p/noise.js'
 import { hostIn, isPeerId, parsePeerId } from '../peer/addresses.js'
 import { nameOption, optionsObject } from '../validation.js'
 import { LeakyCount, putLast } from '../limits.js'
@@ -59,7 +59,7 @@ export async function secureCluster (init: ClusterSecurityInit, introductions?: 
   const keys: SecretKey[] = []
   // one after the other: each takes memory while it lasts
   for (const secret of secrets) keys.push(await stretch(secret, cluster))
-  const noiseOptions = { ...noiseInit(), ...(introductions === undefined ? {} : { extensions: introductions.extensions }) }
+  const noiseOptions = { crypto: await noiseCrypto(), ...(introductions === undefined ? {} : { extensions: introductions.extensions }) }
   const encrypters = keys.length === 0
     ? [noise(noiseOptions)]
     : keys.map(key => (components: NoiseComponents) => new KeyedNoise(components, key, noiseOptions))
@@ -102,7 +102,7 @@ export class KeyedNoise implements ConnectionEncrypter {
   // private at run time, too: it holds the prologue, and util.inspect shows fields that are not private
   readonly #noise: ConnectionEncrypter
 
-  constructor (components: NoiseComponents, { id, prologue }: SecretKey, options: NoiseInit = noiseInit()) {
+  constructor (components: NoiseComponents, { id, prologue }: SecretKey, options: NoiseInit) {
     this.protocol = `/groupcache/noise/1.0.0/${id}`
     this.#noise = noise({ ...options, prologueBytes: prologue })(components)
   }

@@ -4,12 +4,11 @@ import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { encryptBorrowed } from '../../src/libp2p/cipher.js'
-import { noiseInit } from '../../src/libp2p/noise.js'
+import { noiseCrypto } from '../../src/libp2p/noise.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { RELEASED, hasReleased, importReleased } from '../support/released.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { ICryptoInterface } from '@libp2p/noise'
 
 /** The protocol of a released version, or today's code. */
 type Version = '1.0' | '1.1' | 'new'
@@ -20,7 +19,7 @@ const tagOf = (key: string): string => `tag-${Number(key.split('-')[1]) % 10}`
 
 /** Keeps the cipher of this process's nodes busy, until it is libsodium: only that lends the same memory each time. */
 async function useSodium (): Promise<void> {
-  const crypto = noiseInit().crypto as ICryptoInterface
+  const crypto = await noiseCrypto()
   const session = { encrypt: (plain: Uint8Array) => crypto.chaCha20Poly1305Encrypt(plain, new Uint8Array(12), new Uint8Array(), new Uint8Array(32)) }
   await until(() => new Set(Array.from({ length: 500 }, () => encryptBorrowed(session, new Uint8Array(1_000)).subarray().buffer)).size === 1, { what: 'libsodium encrypts' })
 }

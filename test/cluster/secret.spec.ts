@@ -69,8 +69,8 @@ describe('a cluster with a secret', () => {
         await libp2p.stop()
       }
     }
-    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue }))).to.equal('open')
-    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue: new Uint8Array(32) }))).to.equal('EncryptionFailedError')
+    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue }, {}))).to.equal('open')
+    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue: new Uint8Array(32) }, {}))).to.equal('EncryptionFailedError')
     const plain = (components: NoiseComponents): ConnectionEncrypter => Object.assign(noise()(components), { protocol: encryptersOf(node.libp2p)[0] as string })
     expect(await outcomeWith(plain)).to.equal('EncryptionFailedError')
   })

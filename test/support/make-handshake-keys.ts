@@ -1,6 +1,5 @@
 // A program that makes keys of handshakes while V8 collects its young garbage, at another point each time. It ends unless that deadlocks.
 
-import { defaultCrypto } from '@libp2p/noise/crypto'
 import { getHeapSpaceStatistics } from 'node:v8'
 import { handshakeKeys } from '../../src/libp2p/handshake-keys.js'
 
@@ -10,7 +9,7 @@ const KEYS_PER_ROUND = 20
 /** Bytes of the young generation that the keys of a round fill. */
 const LEFT_FREE = 20_000
 
-const keys = handshakeKeys(defaultCrypto)
+const keys = handshakeKeys()
 const free = (): number => getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')?.space_available_size ?? 0
 const junk: unknown[] = []
 

@@ -4,6 +4,7 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { BUSY, Cipher, encryptBorrowed } from '../../../src/libp2p/cipher.js'
+import { cryptoFor } from '../../../src/libp2p/noise.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { all, patch } from '../../support/patch.js'
 
@@ -11,7 +12,7 @@ const bytes = (length: number, from = 0): Uint8Array => Uint8Array.from({ length
 const hex = (data: Uint8Array | Uint8ArrayList): string => Buffer.from(data.subarray()).toString('hex')
 const [NONCE, KEY, NONE] = [bytes(12, 1), bytes(32, 2), bytes(0)]
 /** On both sides of each length at which another implementation takes over. */
-const LENGTHS = [0, 1, 64, 1_199, 1_200, 5_120, 5_121, 65_519]
+const LENGTHS = [0, 1, 64, 5_120, 5_121, 65_519]
 
 /** A cipher that has had many short messages, within `ms` milliseconds. */
 async function used (ms: number): Promise<Cipher> {
@@ -25,7 +26,7 @@ async function used (ms: number): Promise<Cipher> {
   return cipher
 }
 
-function expectSameAsNoise (cipher: Cipher): void {
+function expectSameAsNoise (cipher: Pick<Cipher, 'chaCha20Poly1305Encrypt' | 'chaCha20Poly1305Decrypt'>): void {
   for (const length of LENGTHS) {
     for (const context of [NONE, bytes(32, 3)]) {
       const [plain, key, nonce] = [bytes(length), bytes(32, length), bytes(12, length)]
@@ -61,18 +62,19 @@ describe('the cipher', () => {
       })
 
       it(ms === 0 ? 'lends the memory of libsodium' : 'does not load libsodium', () => {
-        const [one, other] = [1, 2].map(from => encryptBorrowed({ encrypt: plain => cipher.chaCha20Poly1305Encrypt(plain, NONCE, NONE, KEY) }, bytes(100, from)).subarray().buffer)
+        const [one, other] = [1, 2].map(from => encryptBorrowed({ encrypt: plain => cipher.chaCha20Poly1305Encrypt(plain, NONCE, NONE, KEY) }, bytes(100, from))).map(hex)
         expect([cipher.loading !== undefined, one === other]).to.deep.equal([ms === 0, ms === 0])
       })
     })
   }
 
-  it('does without that of node:crypto, which Bun lacks', () => {
+  it('does without that of node:crypto, which Bun lacks', async () => {
+    const cipher = await cryptoFor({ hasCipher: false, hasKeys: true })
     const refuse = () => (): never => { throw new Error('Unknown cipher') }
     const restore = all(patch({ prototype: crypto }, 'createCipheriv', refuse), patch({ prototype: crypto }, 'createDecipheriv', refuse))
     syncBuiltinESMExports()
     try {
-      expectSameAsNoise(new Cipher([]))
+      expectSameAsNoise(cipher)
     } finally {
       restore()
       syncBuiltinESMExports()

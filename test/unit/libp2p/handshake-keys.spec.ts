@@ -5,11 +5,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { areKeysKept, handshakeKeys, signingOnce } from '../../../src/libp2p/handshake-keys.js'
+import { cryptoFor } from '../../../src/libp2p/noise.js'
 import { argumentsOf } from '../../support/program.js'
 import type { NoiseComponents } from '@libp2p/noise'
 
 describe('the keys of a handshake', () => {
-  const keys = handshakeKeys(defaultCrypto)
+  const keys = handshakeKeys()
 
   it('are signed once, and other bytes get their own signature', async () => {
     const key = await generateKeyPair('Ed25519')
@@ -25,13 +26,13 @@ describe('the keys of a handshake', () => {
     expect([areValid, count]).to.deep.equal([[true, true, true, true], 2])
   })
 
-  it('lead to the secret that Noise\'s own lead to, whoever made which of them', () => {
+  it('lead to the secret that Noise\'s own lead to', () => {
     const [here, there] = [keys.generateX25519KeyPair(), defaultCrypto.generateX25519KeyPair()]
     const shared = Buffer.from(defaultCrypto.generateX25519SharedKey(there.privateKey, here.publicKey)).toString('hex')
     for (const publicKey of [there.publicKey, new Uint8ArrayList(there.publicKey.subarray(0, 7), there.publicKey.subarray(7))]) {
       expect(Buffer.from(keys.generateX25519SharedKey(here.privateKey, publicKey)).toString('hex')).to.equal(shared)
     }
-    expect(Buffer.from(keys.generateX25519SharedKey(there.privateKey, here.publicKey)).toString('hex'), 'a key that was not made here').to.equal(shared)
+    expect(() => keys.generateX25519SharedKey(there.privateKey, here.publicKey), 'a key that was not made here').to.throw(TypeError)
   })
 
   it('are derived as Noise derives them, also from nothing', () => {
@@ -47,7 +48,8 @@ describe('the keys of a handshake', () => {
     expect(await once(maker, 'exit')).to.deep.equal([0, null])
   })
 
-  it('are left to Noise where a runtime lacks something', () => {
+  it('are left to Noise where a runtime lacks something', async () => {
+    expect(await cryptoFor({ hasCipher: true, hasKeys: false })).to.have.property('getHKDF', Reflect.get(defaultCrypto, 'getHKDF'))
     expect(areKeysKept(keys)).to.equal(true)
     expect(areKeysKept({ ...keys, generateX25519KeyPair: () => { throw new Error('not supported') } })).to.equal(false)
     expect(areKeysKept({ ...keys, generateX25519SharedKey: () => new Uint8Array() })).to.equal(false)
