@@ -1,9 +1,8 @@
 // A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over whichever transport a caller brings.
 
 import './polyfills.js'
-import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
-import { InvalidParametersError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { InvalidParametersError, serviceCapabilities, serviceDependencies, start } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -11,8 +10,9 @@ import { tcp } from '@libp2p/tcp'
 import { nextRound, systemClock } from './clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from './constants.js'
 import { listenErrorOf } from './libp2p/error-texts.js'
-import { gossipsubSettings, spareCopies } from './libp2p/gossipsub.js'
+import { silentGossipsub } from './libp2p/gossipsub.js'
 import { Introductions } from './libp2p/introductions.js'
+import { lapsed } from './libp2p/lapsed.js'
 import { leanLogger } from './libp2p/lean-logger.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from './libp2p/leftovers.js'
 import { GroupcacheService } from './groupcache.js'
@@ -22,14 +22,15 @@ import { newsTopicOf } from './peer/member-news.js'
 import { secureCluster } from './security/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { functionOption, optionsObject } from './validation.js'
-import { show } from './errors.js'
+import { messageOf, show } from './errors.js'
 import { outside } from './outside.js'
 import { listenByDefault, parseAddress } from './peer/addresses.js'
 import { warnOfOpenDoor } from './warnings.js'
 import { isForRequests } from './wire/frames.js'
+import type { Timer } from './clock.js'
 import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
 import type { Settings } from './settings.js'
-import type { GossipSubComponents, GossipsubOpts } from '@libp2p/gossipsub'
+import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
 import type { IdentifyComponents } from '@libp2p/identify'
 import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
@@ -73,22 +74,12 @@ const INBOUND_CONNECTIONS_PER_SECOND = 1_000
 const MAX_EARLY_STREAMS = 100
 
 /**
- * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the news of one member. The exception is the answer to a peer that asks what it
- * missed in the last three seconds: with 32 members that started at once, that was 52 pieces of 420 bytes. These limits suffice for more than a thousand members.
- * A message has one GRAFT, PRUNE and IHAVE for each topic that both ends share. An application's own node may announce as many topics as gossipsub records.
+ * Milliseconds after which a member that only asks and does not listen loads gossipsub and fills its peer store. It is often a script or a serverless function, which wants its first value soon, and may end before.
+ * It misses no news: a second after its start, each member announces itself and swaps tables again.
  */
-const GOSSIP_LIMITS = {
-  maxMessages: 2_000,
-  maxSubscriptions: 1_000,
-  maxControlMessages: 16,
-  // gossipsub's own limits: it never asks for or offers more
-  maxIhaveMessageIDs: 5_000,
-  maxIwantMessageIDs: 5_000,
-  maxIdontwantMessageIDs: 512,
-  maxPeerInfos: 16
-}
-/** Room for `maxMessages` pieces of news of a kilobyte each. A longer message ends its stream. */
-const MAX_GOSSIP_BYTES = 2 * 1024 * 1024
+const GOSSIP_AFTER = 300
+
+type MakeGossipsub = (components: GossipSubComponents) => GossipSub
 
 /** libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
 const LOCK_TIMERS = 4
@@ -107,6 +98,7 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
   const settings = settingsOf(init)
   const introductions = new Introductions()
   const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow }, introductions)
+  const gossipsLate = settings.weight === 0 && addresses.listen.length === 0
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
     start: false,
@@ -129,10 +121,10 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
     connectionMonitor: { enabled: false },
     services: {
       identify: (components: GroupcacheComponents & IdentifyComponents) => introductions.serve(components, identify({ runOnConnectionOpen: false })(components)),
-      pubsub: (components: GossipSubComponents) => spareCopies(gossipsub(gossipsubSettingsOf(settings))(components), components.connectionManager),
+      pubsub: gossipsLate ? silentGossipsub : await loadGossipsub(settings),
       groupcache: (components: GroupcacheComponents) => {
         tellPublicAddresses(components.addressManager)
-        cache = new StandaloneService(components, init, mayJoin, introductions)
+        cache = new StandaloneService(components, init, mayJoin, introductions, gossipsLate ? () => loadGossipsub(settings) : undefined)
         return cache.service
       }
     }
@@ -152,20 +144,9 @@ function privateKeyOption (value: PrivateKey): PrivateKey {
   return value
 }
 
-/** Gossipsub settings for a node that uses it only for membership. It has one topic, so the limits can be tight around what honest peers send. */
-function gossipsubSettingsOf ({ cluster, membership }: Pick<Settings, 'cluster' | 'membership'>): Partial<GossipsubOpts> {
-  return {
-    ...gossipsubSettings,
-    // members send their news to all; gossipsub would also tell a quarter of them each second which news it has
-    gossipFactor: 0,
-    Dlazy: 3,
-    // encodes a published message once for all peers
-    batchPublish: true,
-    // otherwise gossipsub would also verify the signatures of messages on other topics
-    allowedTopics: membership === 'manual' ? [] : [newsTopicOf(cluster)],
-    maxInboundDataLength: MAX_GOSSIP_BYTES,
-    decodeRpcLimits: GOSSIP_LIMITS
-  }
+async function loadGossipsub ({ cluster, membership }: Settings): Promise<MakeGossipsub> {
+  const { ownGossipsub } = await import('./libp2p/own-gossipsub.js')
+  return components => ownGossipsub(components, membership === 'manual' ? [] : [newsTopicOf(cluster)])
 }
 
 /** A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops {@link service}. */
@@ -176,10 +157,16 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   readonly service: Startable
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
+  readonly #introductions: Introductions | undefined
   #lastTurn = Promise.resolve()
+  /** Set until a node that began without gossipsub has it. */
+  #loadGossipsub: (() => Promise<MakeGossipsub>) | undefined
+  #gossipTimer: Timer | undefined
 
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions) {
+  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, loadLater?: () => Promise<MakeGossipsub>) {
     super(components, init, mayJoin)
+    this.#introductions = introductions
+    this.#loadGossipsub = loadLater
     this.#parts = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
     const { peerStore, connectionManager, logger } = components
@@ -194,9 +181,9 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
         gonePeers.start()
         await super.start()
       },
-      afterStart: () => {
+      afterStart: async () => {
         introductions?.open()
-        return this.afterStart()
+        await Promise.all([this.#loadGossipsub === undefined && introductions?.store(), this.afterStart()])
       },
       beforeStop: () => this.beforeStop(),
       stop: async () => {
@@ -231,6 +218,24 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     } catch (err) {
       throw listenErrorOf(err) ?? err
     }
+    if (this.#loadGossipsub === undefined) return
+    this.#gossipTimer = systemClock.setTimeout(() => {
+      this.#inTurn(() => this.#beginGossip()).catch((err: unknown) => { lapsed('@libp2p/gossipsub', `it did not start (${messageOf(err)}), so this process learns of other members late`) })
+    }, GOSSIP_AFTER)
+    // until gossipsub has its timers, nothing else may keep the process running
+    this.#hold.add(this.#gossipTimer)
+  }
+
+  async #beginGossip (): Promise<void> {
+    if (this.#loadGossipsub === undefined || this.libp2p.status !== 'started') return
+    await this.#introductions?.store()
+    const pubsub = (await this.#loadGossipsub())(this.#parts as GroupcacheComponents & GossipSubComponents)
+    this.#loadGossipsub = undefined
+    await start(pubsub)
+    // from now on libp2p stops and starts it
+    this.#parts.pubsub = this.libp2p.services['pubsub'] = pubsub
+    this.#hold.renew()
+    this.renewGossip()
   }
 
   unref (): this {
@@ -245,6 +250,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   async #stopNode (): Promise<void> {
     if (this.libp2p.status !== 'started') return
+    if (this.#gossipTimer !== undefined) systemClock.clearTimeout(this.#gossipTimer)
     // keeps the process running until the node has said goodbye
     this.#hold.ref()
     const clearTimers = leftoverTimers(this.#parts)

@@ -3,7 +3,8 @@
 
 import { MAX_PEER_CONNECTIONS } from '../constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
-import { hangUp, limitConnection, consumeAtOnce } from '../libp2p/yamux.js'
+import { hangUp, limitConnection } from '../libp2p/yamux.js'
+import { consumeAtOnce } from '../libp2p/lists.js'
 import { limitUpgrades } from '../libp2p/early-limits.js'
 import type { Network, Peer } from '../peer/network.js'
 import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'

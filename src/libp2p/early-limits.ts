@@ -5,10 +5,13 @@
 // libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a connection, a stream, and a node's
 // upgrader. It leaves alone any object whose internals are not as expected.
 
+import { isUint8ArrayList } from 'uint8arraylist'
 import { MAX_HANDSHAKE_BYTES, MAX_NEGOTIATION_BYTES, MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { lapsed } from './lapsed.js'
+import { consumeAtOnce } from './lists.js'
 import type { MessageStream, MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import type { Uint8ArrayList } from 'uint8arraylist'
 
 /** What is relied on of `@libp2p/utils` 7, beside the public interface. */
 interface KnownStream {
@@ -37,6 +40,7 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
     lapsed('@libp2p/utils', 'a peer that does not come to the choice of a protocol can hold up this process')
     return
   }
+  if (isUint8ArrayList(known.readBuffer)) consumeAtOnce(known.readBuffer.constructor as typeof Uint8ArrayList)
   const { onData, send } = known
   const negotiation = new Negotiation(isHandled)
   const isOver = (): boolean => known.protocol === undefined ? negotiation.isOver : known.protocol !== '' && !known.protocol.startsWith(IDENTIFY)

@@ -1,6 +1,7 @@
 // Works around three gaps in gossipsub: it forgets a peer when one of several connections ends, does not report who forwards forgeries, and forwards messages that all peers already have.
 // It has no option for these. The first fix uses only public interfaces. The other two wrap a private method, if that method exists.
 
+import { serviceCapabilities } from '@libp2p/interface'
 import { equals } from 'uint8arrays/equals'
 import { OFFENCES_KEPT_FOR } from '../constants.js'
 import { Timers } from '../membership/surroundings.js'
@@ -32,6 +33,13 @@ export const gossipsubSettings = {
   tagMeshPeers: false,
   // the score of a peer that has gone is kept as long as its offences, not for an hour
   scoreParams: { IPColocationFactorWeight: 0, retainScore: OFFENCES_KEPT_FOR }
+}
+
+/** Stands in for a gossipsub that is not loaded yet: it has no peers, and so hears and tells nothing. */
+export function silentGossipsub (): GossipSub {
+  const ignore = (): void => {}
+  const silent = { [serviceCapabilities]: ['@libp2p/pubsub'], protocols: [], score: { rejectInvalidMessage: ignore }, subscribe: ignore, unsubscribe: ignore, publish: () => Promise.resolve({ recipients: [] }) }
+  return Object.assign(new EventTarget(), silent) as unknown as GossipSub
 }
 
 /** Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo an earlier renewal. */
@@ -69,6 +77,11 @@ export class GossipLinks {
   stop (): void {
     this.#init.components.events.removeEventListener('connection:close', this.#onClose)
     this.#timers.clear()
+  }
+
+  /** Announces all connections to a gossipsub that began after them. */
+  renewAll (): void {
+    for (const { remotePeer } of this.#init.components.connectionManager.getConnections()) void this.#renew(remotePeer)
   }
 
   readonly #onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => {

@@ -6,11 +6,11 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { MAX_ADDRESSES, MAX_HANDSHAKE_BYTES } from '../constants.js'
 import { lapsed } from './lapsed.js'
+import { PeerWrites } from './peer-writes.js'
 import { chooseQuickly } from './quick-choice.js'
 import type { GroupcacheComponents } from '../interface/groupcache.js'
 import type { Identify } from '@libp2p/identify'
-import type { Connection, Logger, Peer, PeerData, SecuredConnection } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Connection, Logger, SecuredConnection } from '@libp2p/interface'
 import type { NoiseExtensions } from '@libp2p/noise'
 
 /** Prefix of an introduction; the number is the version of its format. */
@@ -47,15 +47,7 @@ function isTexts (value: unknown): value is string[] {
   return Array.isArray(value) && value.every(each => typeof each === 'string')
 }
 
-/** Ignores the time of the last dial, which libp2p writes and never reads. */
-function addsNothing ({ protocols = [], multiaddrs = [], metadata = {}, ...rest }: PeerData, stored: Peer): boolean {
-  const isKnown = (address: Multiaddr): boolean => stored.addresses.some(({ multiaddr }) => `${multiaddr.toString()}/p2p/${stored.id.toString()}` === address.toString())
-  const isAllSaid = Object.keys(rest).length === 0 && !(metadata instanceof Map) && Object.keys(metadata).every(name => name === 'last-dial-success')
-  // an empty write renews the record
-  return isAllSaid && protocols.length + multiaddrs.length > 0 && protocols.every(protocol => stored.protocols.includes(protocol)) && multiaddrs.every(isKnown)
-}
-
-type Components = Pick<GroupcacheComponents, 'addressManager' | 'events' | 'logger' | 'peerStore' | 'registrar'>
+type Components = Pick<GroupcacheComponents, 'addressManager' | 'events' | 'logger' | 'peerId' | 'peerStore' | 'registrar'>
 
 /** Events after which this node's introduction may have changed. */
 const EVENTS = ['transport:listening', 'transport:close', 'self:peer:update'] as const
@@ -66,8 +58,7 @@ export class Introductions {
   readonly extensions: NoiseExtensions = { webtransportCerthashes: [] }
   /** Received introductions, by the raw connection below the encryption. */
   readonly #heard = new WeakMap<object, Introduction>()
-  /** By id, what the peer store holds, or is about to hold, of connected peers that have introduced themselves. */
-  readonly #stored = new Map<string, Peer | Promise<Peer | undefined>>()
+  #writes: PeerWrites | undefined
   #components: Components | undefined
   #log: Logger | undefined
   #isOpen = false
@@ -79,7 +70,7 @@ export class Introductions {
     this.#log = components.logger.forComponent('groupcache:introductions')
     components.events.addEventListener('connection:open', ({ detail }) => { void this.#meet(detail, identify) })
     for (const type of EVENTS) components.events.addEventListener(type, () => { this.#isUpToDate = false })
-    this.#spareWrites(components)
+    this.#writes = new PeerWrites(components)
     return identify
   }
 
@@ -87,6 +78,11 @@ export class Introductions {
   open (): void {
     this.#isOpen = true
     this.#isUpToDate = false
+  }
+
+  /** See {@link PeerWrites.release}. */
+  async store (): Promise<void> {
+    await this.#writes?.release()
   }
 
   close (): void {
@@ -112,36 +108,25 @@ export class Introductions {
 
   /** Stores a peer's introduction and emits 'peer:identify', as identify would. Runs identify if the peer sent none. */
   async #meet (connection: Connection, identify: Identify): Promise<void> {
-    const { peerStore, events, registrar } = this.#components as Components
+    const { events, registrar } = this.#components as Components
     const { remotePeer: peerId } = connection
     try {
       const introduction = this.#introductionOn(connection)
       if (introduction === undefined) {
+        // that peer asks in turn, and identify answers from the peer store
+        await this.store()
         await identify.identify(connection)
         return
       }
       chooseQuickly(connection, introduction.protocols, () => registrar.getProtocols())
       const protocols = [...introduction.protocols]
       const listenAddrs = introduction.addresses.map(address => multiaddr(address))
-      const storing = peerStore.patch(peerId, { protocols, addresses: listenAddrs.map(multiaddr => ({ multiaddr, isCertified: false })) })
-      if (connection.status === 'open') this.#stored.set(peerId.toString(), storing.catch(() => undefined))
-      await storing
+      await this.#writes?.introduce(connection, protocols, listenAddrs)
       events.safeDispatchEvent('peer:identify', { detail: { peerId, protocols, listenAddrs, connection } })
     } catch (err) {
       // usually the connection has closed meanwhile
       this.#log?.('%p was not identified - %e', peerId, err)
     }
-  }
-
-  /** libp2p writes the protocol of each stream to the peer store, and the address of each dial. This skips the write if the store has that already. */
-  #spareWrites ({ peerStore, events }: Components): void {
-    const merge = peerStore.merge.bind(peerStore)
-    peerStore.merge = async (id, data, options) => {
-      const stored = await this.#stored.get(id.toString())
-      return stored !== undefined && addsNothing(data, stored) ? stored : merge(id, data, options)
-    }
-    events.addEventListener('peer:update', ({ detail: { peer } }) => { if (this.#stored.has(peer.id.toString())) this.#stored.set(peer.id.toString(), peer) })
-    events.addEventListener('peer:disconnect', ({ detail }) => { this.#stored.delete(detail.toString()) })
   }
 
   #introductionOn (connection: Connection): Introduction | undefined {

@@ -100,6 +100,7 @@ export class EventLoopHold {
   readonly #parts: Parts
   readonly #isCalled: () => boolean
   #isHeld = true
+  #timer: Handle | undefined
 
   /** @param isCalled - whether a call waits for this node; the process keeps running while one does */
   constructor (parts: GroupcacheComponents, isCalled: () => boolean) {
@@ -111,9 +112,21 @@ export class EventLoopHold {
   unref (): void {
     if (!this.#isHeld) return
     this.#isHeld = false
-    this.#each(handle => { handle.unref?.() })
     this.#parts.events.addEventListener('connection:open', this.#onConnection)
     process.on('beforeExit', this.#onIdle)
+    this.renew()
+  }
+
+  /** Treats a timer that was unref'd as one of the node's handles, in place of the last such timer. */
+  add (timer: Handle): void {
+    this.#timer = timer
+    if (this.#isHeld) timer.ref?.()
+  }
+
+  /** Applies an earlier `unref()` to the handles that the node has now. */
+  renew (): void {
+    if (this.#isHeld) return
+    this.#each(handle => { handle.unref?.() })
     this.#followHeartbeat()
   }
 
@@ -135,6 +148,7 @@ export class EventLoopHold {
     const handles = [
       ...(transportManager?.getListeners?.() ?? []).map(({ server }) => server),
       ...connectionManager.getConnections().flatMap(handlesOf),
+      this.#timer,
       pubsub?.score?._backgroundInterval,
       pubsub?.status?.heartbeatTimeout
     ]

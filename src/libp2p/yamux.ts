@@ -6,7 +6,6 @@
 // libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their internals are as
 // expected. Otherwise, with another muxer for example, it touches nothing.
 
-import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_CONNECTION_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { limitNegotiation } from './early-limits.js'
@@ -192,54 +191,4 @@ export function hangUp (connection: Connection, reason: Error): void {
   } catch (err) {
     connection.log('it had closed before it was ended - %e', err)
   }
-}
-
-// Yamux, gossipsub, and readers of length-prefixed messages collect incoming data in a Uint8ArrayList. That
-// list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the cost is
-// quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
-//
-// The package has no option for that. So this code replaces `consume` for all lists of this process by a faster method with the same
-// result, unless the lists' internals are not as expected.
-
-/** What is relied on of `uint8arraylist` 3, beside the public interface. */
-interface KnownList {
-  bufs: Uint8Array[]
-  length: number
-  consume: (bytes: number) => void
-}
-
-/** Up to this many parts, removing them one by one costs no more than counting them. */
-const FEW = 64
-
-let isDone = false
-
-/** Makes lists remove many parts in one step. Call this before any data arrives. */
-export function consumeAtOnce (): void {
-  const lists = Uint8ArrayList.prototype as unknown as KnownList
-  if (isDone) return
-  isDone = true
-  if (!areListsKnown(new Uint8ArrayList(Uint8Array.of(1, 2), Uint8Array.of(3)) as unknown as Partial<KnownList>)) {
-    lapsed('uint8arraylist', 'a peer that sends its messages a byte at a time can hold up this process')
-    return
-  }
-  const { consume } = lists
-  lists.consume = function (bytes) {
-    const parts = this.bufs.length > FEW && bytes < this.length ? wholeParts(this.bufs, bytes) : 0
-    if (parts > FEW) {
-      const gone = this.bufs.splice(0, parts).reduce((sum, part) => sum + part.length, 0)
-      this.length -= gone
-      bytes -= gone
-    }
-    consume.call(this, bytes)
-  }
-}
-
-/** How many leading parts the first `bytes` bytes cover completely. */
-function wholeParts (parts: readonly Uint8Array[], bytes: number): number {
-  let left = bytes
-  return parts.findIndex(part => (left -= part.length) < 0)
-}
-
-function areListsKnown ({ bufs, length, consume }: Partial<KnownList>): boolean {
-  return Array.isArray(bufs) && bufs.length === 2 && length === 3 && typeof consume === 'function'
 }

@@ -29,8 +29,9 @@ export interface NewsTopicInit {
 }
 
 export class NewsTopic {
-  readonly #init: NewsTopicInit
-  #watchNoMore = (): void => {}
+  #init: NewsTopicInit
+  /** Set while the topic is started. */
+  #watchNoMore: (() => void) | undefined
 
   constructor (init: NewsTopicInit) {
     this.#init = init
@@ -43,9 +44,18 @@ export class NewsTopic {
   }
 
   stop (): void {
-    this.#watchNoMore()
+    this.#watchNoMore?.()
+    this.#watchNoMore = undefined
     this.#init.pubsub.removeEventListener('gossipsub:message', this.#onMessage)
     this.#init.pubsub.unsubscribe(this.#init.topic)
+  }
+
+  /** Goes on with another gossipsub. */
+  moveTo (pubsub: GossipSub): void {
+    const wasStarted = this.#watchNoMore !== undefined
+    if (wasStarted) this.stop()
+    this.#init = { ...this.#init, pubsub }
+    if (wasStarted) this.start()
   }
 
   /** Best effort: tables are exchanged as well. */

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Recipient } from '../../src/cluster/recipient.js'
 import { bootstrap, json } from '../../src/index.js'
+import { newsTopicOf } from '../../src/peer/member-news.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { patch } from '../support/patch.js'
@@ -13,6 +14,7 @@ import { until } from '../support/until.js'
 import type { Group, GroupOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
 import type { StandaloneService } from '../../src/standalone-node.js'
 import type { TestCluster } from '../../src/testing/index.js'
+import type { GossipSub } from '@libp2p/gossipsub'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)
 
@@ -361,5 +363,25 @@ describe('a store with a folder', () => {
       await store.stop()
     }
     expect(loads).to.have.length(KEYS.length)
+  })
+})
+
+describe('a member that only asks and does not listen', () => {
+  afterEach(stopNodes)
+  const gossipOf = (node: StandaloneGroupcache): GossipSub => node.libp2p.services['pubsub'] as GossipSub
+
+  it('begins without gossipsub and peer store, and has both soon, also after a restart', async () => {
+    const store = await startNode({ store: true })
+    const asker = await startNode({ weight: 0, listen: [] })
+    expect([gossipOf(asker).protocols, await asker.libp2p.peerStore.has(asker.peerId)]).to.deep.equal([[], false])
+    const hasNews = (node: StandaloneGroupcache): boolean => gossipOf(node).protocols.length > 0 && gossipOf(node).getSubscribers(newsTopicOf(store.cluster)).length === 1
+    for (const life of ['first', 'second']) {
+      await asker.start()
+      await asker.addPeer(addressOf(store))
+      await until(() => [asker, store].every(hasNews), { what: `news pass both ways in its ${life} life` })
+      for (const { peerId } of [asker, store]) expect((await asker.libp2p.peerStore.get(peerId)).protocols).to.include('/meshsub/1.2.0')
+      await asker.stop()
+      await until(() => !hasNews(store), { what: 'the store has forgotten it' })
+    }
   })
 })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { consumeAtOnce } from '../../../src/libp2p/yamux.js'
+import { consumeAtOnce } from '../../../src/libp2p/lists.js'
 
 interface Parts { bufs: Uint8Array[] }
 
@@ -12,7 +12,7 @@ function listOf (lengths: readonly number[]): Uint8ArrayList {
 }
 
 describe('a list of many parts', () => {
-  before(consumeAtOnce)
+  before(() => { consumeAtOnce() })
 
   it('takes off thousands of them in a few steps', () => {
     const list = listOf(Array.from({ length: 10_000 }, () => 1))

@@ -1,0 +1,52 @@
+// Yamux, gossipsub, and readers of length-prefixed messages collect incoming data in a Uint8ArrayList. That
+// list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the cost is
+// quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
+//
+// The package has no option for that. So this code replaces `consume` for all lists of a class by a faster method with the same
+// result, unless the lists' internals are not as expected.
+
+import { Uint8ArrayList } from 'uint8arraylist'
+import { lapsed } from './lapsed.js'
+
+/** What is relied on of `uint8arraylist` 3, beside the public interface. */
+interface KnownList {
+  bufs: Uint8Array[]
+  length: number
+  consume: (bytes: number) => void
+}
+
+/** Up to this many parts, removing them one by one costs no more than counting them. */
+const FEW = 64
+
+const mended = new WeakSet<object>()
+
+/** Makes lists remove many parts in one step. Call this before any data arrives. @param List - an application's own libp2p has another class than this package */
+export function consumeAtOnce (List = Uint8ArrayList): void {
+  const lists = List.prototype as unknown as KnownList
+  if (mended.has(lists)) return
+  mended.add(lists)
+  if (!areListsKnown(new List(Uint8Array.of(1, 2), Uint8Array.of(3)) as unknown as Partial<KnownList>)) {
+    lapsed('uint8arraylist', 'a peer that sends its messages a byte at a time can hold up this process')
+    return
+  }
+  const { consume } = lists
+  lists.consume = function (bytes) {
+    const parts = this.bufs.length > FEW && bytes < this.length ? wholeParts(this.bufs, bytes) : 0
+    if (parts > FEW) {
+      const gone = this.bufs.splice(0, parts).reduce((sum, part) => sum + part.length, 0)
+      this.length -= gone
+      bytes -= gone
+    }
+    consume.call(this, bytes)
+  }
+}
+
+/** How many leading parts the first `bytes` bytes cover completely. */
+function wholeParts (parts: readonly Uint8Array[], bytes: number): number {
+  let left = bytes
+  return parts.findIndex(part => (left -= part.length) < 0)
+}
+
+function areListsKnown ({ bufs, length, consume }: Partial<KnownList>): boolean {
+  return Array.isArray(bufs) && bufs.length === 2 && length === 3 && typeof consume === 'function'
+}
