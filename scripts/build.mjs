@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { trimPackages } from './trim-packages.mjs'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
@@ -17,14 +18,10 @@ const STAMP = 'dist/.built'
 const OUTSIDE = [
   // its classes of errors, which an application may compare with
   '@libp2p/interface',
-  // is mended for all nodes of a process: see src/libp2p/yamux.ts
-  'uint8arraylist',
-  // has a native part
-  'msgpackr',
   // there must be only one in a process
   'prom-client', '@opentelemetry/api'
 ]
-const SOURCES = ['src', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const SOURCES = ['src', 'scripts/build.mjs', 'scripts/trim-packages.mjs', 'scripts/finish-packed.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {
@@ -57,6 +54,7 @@ writeFileSync(STAMP, '')
  */
 async function pack () {
   const { build } = await import('esbuild')
+  const { finishPacked } = await import('./finish-packed.mjs')
   const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
   const { metafile } = await build({
     entryPoints: [
@@ -69,13 +67,11 @@ async function pack () {
     bundle: true,
     splitting: true,
     external: OUTSIDE,
+    plugins: [trimPackages, fewFiles()],
     format: 'esm',
     platform: 'node',
     target: 'node20',
     sourcemap: true,
-    // a third less to read; Node.js shows the line where an error was thrown
-    minifyWhitespace: true,
-    lineLimit: 160,
     legalComments: 'none',
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
@@ -83,39 +79,28 @@ async function pack () {
   })
   const packages = new Set()
   for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
-    if (output.endsWith('.js')) writeFileSync(output, declaredAsInSource(readFileSync(output, 'utf8'), Object.keys(inputs)))
-    // libsodium reads its own address and never uses it, which makes an application's bundler warn when it writes CommonJS
-    if (/\/libsodium-\w+\.js$/.test(output)) writeFileSync(output, readFileSync(output, 'utf8').replace(/import\.meta\.\s*url/, '""'))
+    if (output.endsWith('.js')) await finishPacked(output, Object.keys(inputs))
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
       const isAtHome = relative('dist', dirname(output)) === relative('src', dirname(input))
-      if (folder === undefined && !isAtHome && readFileSync(input, 'utf8').includes('import.meta.url')) throw new Error(`${input} reads files beside it, and was packed into ${output}`)
+      if (input.startsWith('src/') && !isAtHome && readFileSync(input, 'utf8').includes('import.meta.url')) throw new Error(`${input} reads files beside it, and was packed into ${output}`)
     }
-  }
-  for (const output of Object.keys(metafile.outputs).filter(output => output.endsWith('.map'))) {
-    const map = JSON.parse(readFileSync(output, 'utf8'))
-    // what others wrote would be two thirds of the package
-    map.sourcesContent = map.sourcesContent.map((text, i) => map.sources[i].includes('node_modules/') ? null : text)
-    writeFileSync(output, JSON.stringify(map))
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
 }
 
-/**
- * esbuild makes variables of classes and constants. Then stack traces say `#load` instead of `OwnLoads.#load`, and V8 reads each constant anew
- * wherever it is used, which costs a batch a twentieth of its time.
- */
-function declaredAsInSource (packed, inputs) {
-  const sources = inputs.filter(input => /^src\/.*\.ts$/.test(input)).map(input => readFileSync(input, 'utf8'))
-  const ours = new Set(sources.flatMap(source => source.match(/(?<=^(?:export )?const )[A-Z][A-Z_]+\b/gm) ?? []))
-  // a package may have a true variable of the same name, to which esbuild adds a number
-  for (const input of inputs.filter(input => input.startsWith('node_modules/'))) {
-    for (const [, name] of readFileSync(input, 'utf8').matchAll(/\b(?:var|let) ([A-Z][A-Z_]+)/g)) ours.delete(name)
+/** esbuild writes a file for each set of entries that share something. If an entry imports all that is loaded before it anyway, a start reads a few files, and not twenty. */
+function fewFiles () {
+  const before = [
+    [/src.(?:[\w-]+[/\\](?:index|main|multicast-dns)|standalone-node)\.ts$/, 'src/index.ts'],
+    [/noise.dist.src.crypto.index\.js$/, 'src/index.ts'],
+    [/src.libp2p.own-gossipsub\.ts$/, 'src/standalone-node.ts']
+  ]
+  const setup = build => {
+    for (const [filter, file] of before) build.onLoad({ filter }, ({ path }) => ({ loader: 'ts', contents: `${readFileSync(path, 'utf8')}\nimport ${JSON.stringify(`./${relative(dirname(path), file)}`)}` }))
   }
-  return packed
-    .replace(/(?<=^|;|\})var (\w+)=class(?=\{| extends )/gm, 'class $1')
-    .replace(/(?<=^|;|\})var (([A-Z_]+)\d*)=/gm, (declaration, numbered, name) => ours.has(name) ? `const ${numbered}=` : declaration)
+  return { name: 'few-files', setup }
 }
 
 /** What the licence of a package wants to be told to whoever gets a copy of it, with the version that was packed. */

@@ -67,6 +67,73 @@ describe('the package', function () {
     })
   }
 
+  const runCode = (code: string): Promise<string> => run('--input-type=module', '--eval', `import { bootstrap, createGroupcache, groupcache } from 'groupcache'
+    const HERE = { listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [], log: false }
+    ${code}`)
+
+  it('lets members with each kind of key meet', async () => {
+    expect(await runCode(`
+      import { generateKeyPair } from '@libp2p/crypto/keys'
+      const nodes = []
+      for (const kind of ['Ed25519', 'secp256k1', 'RSA']) nodes.push(await createGroupcache({ ...HERE, privateKey: await generateKeyPair(kind) }))
+      for (const node of nodes.slice(1)) await nodes[0].addPeer(node.multiaddrs[0])
+      console.log(nodes[0].members.map(({ peerId }) => peerId.type).sort().join())
+      await Promise.all(nodes.map(node => node.stop()))`)).to.equal('Ed25519,RSA,secp256k1\n')
+  })
+
+  it('starts without WebAssembly, collation and native code, and loads that for a process that decodes much', async () => {
+    expect(await run('--input-type=module', '--eval', `
+      WebAssembly.Module = String.prototype.localeCompare = undefined
+      const isNative = () => Object.keys(process.getBuiltinModule('module')._cache).some(file => file.includes('msgpackr-extract'))
+      const { createGroupcache, messagePack } = await import('groupcache')
+      await (await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] })).stop()
+      const before = isNative()
+      messagePack().decode(messagePack().encode('x'.repeat(2e6)))
+      process.on('exit', () => { console.log(before, isNative()) })`)).to.equal('false true\n')
+  })
+
+  it('keeps a process without a port running while it looks for others, and no longer after unref()', async () => {
+    expect(await runCode(`
+      const gone = await createGroupcache(HERE)
+      const discovery = [bootstrap([String(gone.multiaddrs[0])])]
+      await gone.stop()
+      const lonely = await createGroupcache({ weight: 0, listen: [], discovery })
+      await lonely.stop()
+      const { libp2p } = (await createGroupcache({ weight: 0, listen: [], discovery: [] })).unref()
+      while (libp2p.services.pubsub.protocols.length === 0) await new Promise(resolve => setTimeout(resolve, 10))
+      console.log('ended')`)).to.equal('ended\n')
+  })
+
+  it("mends the lists of an application's own libp2p", async () => {
+    expect(await runCode(`
+      import { identify } from '@libp2p/identify'
+      import { noise } from '@libp2p/noise'
+      import { tcp } from '@libp2p/tcp'
+      import { yamux } from '@libp2p/yamux'
+      import { createLibp2p } from 'libp2p'
+      import { Uint8ArrayList } from 'uint8arraylist'
+      const { consume } = Uint8ArrayList.prototype
+      const other = await createGroupcache({ ...HERE, membership: 'manual' })
+      const services = { identify: identify(), cache: groupcache({ membership: 'manual', discovery: [] }) }
+      const own = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], services })
+      await own.services.cache.addPeer(other.multiaddrs[0])
+      const [group] = [own.services.cache, other].map(node => node.group('g', { load: () => 'x'.repeat(1e5) }))
+      const values = await group.getMany(Array.from({ length: 30 }, (_, i) => 'k' + i))
+      console.log(values.join('').length, Uint8ArrayList.prototype.consume !== consume)
+      await Promise.all([own.stop(), other.stop()])`)).to.equal('3000000 true\n')
+  })
+
+  it('names its classes in stack traces, and its sources with their maps', async () => {
+    const code = `import('groupcache').then(async ({ createGroupcache }) => {
+      const cache = await createGroupcache({ listen: [], discovery: [] })
+      console.log(await cache.group('g', { load: () => new Error().stack }).get('k'))
+      await cache.stop()
+    })`
+    expect(await run('--eval', code)).to.include('at LoadRun.settle ')
+    const [, line] = /LoadRun\.settle .*load-run\.ts:(\d+)/.exec(await run('--enable-source-maps', '--eval', code)) ?? []
+    expect(readFileSync(join(ROOT, 'src/group/load-run.ts'), 'utf8').split('\n')[Number(line) - 1]).to.include('new Promise')
+  })
+
   describe('has types at each entry', () => {
     const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: Record<string, unknown> }
     const entries = Object.keys(exports).filter(entry => entry !== './package.json')
