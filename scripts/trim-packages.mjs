@@ -38,7 +38,7 @@ const RARE_KEYS = `
 /** Makes a lock that readers and writers get in the order of their calls. Each call resolves with the function that releases it. */
 function mortice () {
   let last = Promise.resolve()
-  const take = () => new Promise(grant => { last = last.then(() => new Promise(grant)) })
+  const take = () => new Promise(resolve => { last = last.then(() => new Promise(resolve)) })
   return { readLock: take, writeLock: take, finalize () {} }
 }
 

@@ -54,7 +54,7 @@ const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
 const RECORDS_AT_ONCE = 32
 let made: InstanceType<typeof Packr> | undefined
 /** Most processes have no folder, and need none. */
-const packr = (): InstanceType<typeof Packr> => made ??= new Packr({ useRecords: false, moreTypes: false })
+const packr = (): InstanceType<typeof Packr> => (made ??= new Packr({ useRecords: false, moreTypes: false }))
 
 /** Seals or opens the parts of one file, in order. */
 class Seal {

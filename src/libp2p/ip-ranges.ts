@@ -15,7 +15,7 @@ const notGlobal = ranges(
 /** Makes the list at its first use: a member that does not listen may never need it. */
 function ranges (...all: string[]): () => BlockList {
   let list: BlockList | undefined
-  return () => list ??= listOf(all)
+  return () => (list ??= listOf(all))
 }
 
 function listOf (all: string[]): BlockList {

@@ -162,7 +162,8 @@ let shared: Promise<ICryptoInterface> | undefined
 
 /** The option `crypto`, which every `noise()` must get: our packed copy lacks Noise's default. */
 export function noiseCrypto (): Promise<ICryptoInterface> {
-  return shared ??= cryptoFor({ hasCipher: hasNodeCipher(), hasKeys: areKeysKept(handshakeKeys()) })
+  shared ??= cryptoFor({ hasCipher: hasNodeCipher(), hasKeys: areKeysKept(handshakeKeys()) })
+  return shared
 }
 
 /** Takes all from `node:crypto`. Loads Noise's own cryptography only if this runtime lacks something. */
