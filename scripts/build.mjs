@@ -93,7 +93,7 @@ async function pack () {
 /** esbuild writes a file for each set of entries that share something. If an entry imports all that is loaded before it anyway, a start reads a few files, and not twenty. */
 function fewFiles () {
   const before = [
-    [/src.(?:[\w-]+[/\\](?:index|main|multicast-dns)|standalone-node)\.ts$/, 'src/index.ts'],
+    [/src.(?:[\w-]+[/\\](?:index|main|multicast-dns|native-strings)|standalone-node)\.ts$/, 'src/index.ts'],
     [/noise.dist.src.crypto.index\.js$/, 'src/index.ts'],
     [/src.libp2p.own-gossipsub\.ts$/, 'src/standalone-node.ts']
   ]

@@ -1,4 +1,4 @@
-// Leaves out of packed dependencies what each start would pay for, and no member uses. Nothing here changes what a member does: the source runs without it.
+// Leaves out of packed dependencies what each start would pay for, and no member uses. The source runs without these changes; test/package.spec.ts tries them.
 // A build fails if an update has changed one of these places.
 
 import { readFileSync } from 'node:fs'
@@ -25,6 +25,8 @@ const CUTS = {
   ],
   // we never call its default encoder, which is slow to make
   'msgpackr/pack.js': [['defaultPackr = new Packr({ useRecords: false })', 'defaultPackr = {}']],
+  // until the native part is loaded, a long key in a folder would lose a byte order mark at its start
+  'msgpackr/unpack.js': [['new TextDecoder()', "new TextDecoder('utf-8', { ignoreBOM: true })"]],
   // the native part stays with the installed package
   'msgpackr/node-index.js': [["typeof require == 'function'", 'false'], ['createRequire(import.meta.url)', "createRequire(createRequire(import.meta.url).resolve('msgpackr'))"]],
   // we never pass this option

@@ -33,6 +33,9 @@ export const systemClock: Clock = {
   clearTimeout: timer => { clearTimeout(timer as NodeJS.Timeout) }
 }
 
+/** Sets a timer that keeps the process alive, and that no test's clock moves. */
+export const setRealTimeout: (task: () => void, ms: number) => NodeJS.Timeout = setTimeout
+
 /** Runs a task in the next round of the event loop. */
 export const nextRound: (task: () => void) => void = setImmediate
 

@@ -5,9 +5,8 @@ import { identify } from '@libp2p/identify'
 import { InvalidParametersError, serviceCapabilities, serviceDependencies, start } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
-import { setTimeout as delay } from 'node:timers/promises'
 import { tcp } from '@libp2p/tcp'
-import { nextRound, systemClock } from './clock.js'
+import { nextRound, setRealTimeout, systemClock } from './clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from './constants.js'
 import { listenErrorOf } from './libp2p/error-texts.js'
 import { silentGossipsub } from './libp2p/gossipsub.js'
@@ -27,7 +26,6 @@ import { outside } from './outside.js'
 import { listenByDefault, parseAddress } from './peer/addresses.js'
 import { warnOfOpenDoor } from './warnings.js'
 import { isForRequests } from './wire/frames.js'
-import type { Timer } from './clock.js'
 import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
 import type { Settings } from './settings.js'
 import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
@@ -81,7 +79,7 @@ const GOSSIP_AFTER = 300
 
 type MakeGossipsub = (components: GossipSubComponents) => GossipSub
 
-/** libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
+/** Unless it is packed, libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
 const LOCK_TIMERS = 4
 
 /** The options that configure the libp2p node, and not the service. */
@@ -161,7 +159,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   #lastTurn = Promise.resolve()
   /** Set until a node that began without gossipsub has it. */
   #loadGossipsub: (() => Promise<MakeGossipsub>) | undefined
-  #gossipTimer: Timer | undefined
+  #gossipTimer: NodeJS.Timeout | undefined
 
   constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, loadLater?: () => Promise<MakeGossipsub>) {
     super(components, init, mayJoin)
@@ -183,10 +181,13 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       },
       afterStart: async () => {
         introductions?.open()
-        await Promise.all([this.#loadGossipsub === undefined && introductions?.store(), this.afterStart()])
+        const gossipsLate = this.#loadGossipsub !== undefined
+        await Promise.all([gossipsLate ? undefined : introductions?.store(), this.afterStart()])
+        if (gossipsLate) this.#gossipLater()
       },
       beforeStop: () => this.beforeStop(),
       stop: async () => {
+        this.#gossipTimer?.close()
         gonePeers.stop()
         introductions?.close()
         await super.stop()
@@ -218,8 +219,10 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     } catch (err) {
       throw listenErrorOf(err) ?? err
     }
-    if (this.#loadGossipsub === undefined) return
-    this.#gossipTimer = systemClock.setTimeout(() => {
+  }
+
+  #gossipLater (): void {
+    this.#gossipTimer = setRealTimeout(() => {
       this.#inTurn(() => this.#beginGossip()).catch((err: unknown) => { lapsed('@libp2p/gossipsub', `it did not start (${messageOf(err)}), so this process learns of other members late`) })
     }, GOSSIP_AFTER)
     // until gossipsub has its timers, nothing else may keep the process running
@@ -250,7 +253,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   async #stopNode (): Promise<void> {
     if (this.libp2p.status !== 'started') return
-    if (this.#gossipTimer !== undefined) systemClock.clearTimeout(this.#gossipTimer)
     // keeps the process running until the node has said goodbye
     this.#hold.ref()
     const clearTimers = leftoverTimers(this.#parts)
@@ -259,7 +261,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of node:timers/promises recurses for ever in Next.js 16.1
     for (let i = 0; i < LOCK_TIMERS; i++) {
       await new Promise<void>(nextRound)
-      await delay(1)
+      await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
     }
   }
 

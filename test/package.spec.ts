@@ -55,7 +55,7 @@ describe('the package', function () {
     })
     expect(warnings).to.deep.equal([])
     // our own files say what was packed into them
-    const files = Object.keys(metafile.inputs).flatMap(input => input.startsWith('dist/') ? (JSON.parse(readFileSync(join(ROOT, `${input}.map`), 'utf8')) as { sources: string[] }).sources : input)
+    const files = Object.keys(metafile.inputs).flatMap(input => input.startsWith('dist/') && !input.endsWith('/late.js') ? (JSON.parse(readFileSync(join(ROOT, `${input}.map`), 'utf8')) as { sources: string[] }).sources : input)
     const packages = files.flatMap(file => /node_modules\/((?:@[^/]+\/)?[^/]+)\/(?!.*node_modules)/.exec(file)?.[1] ?? [])
     return { file, packages: new Set(packages) }
   }
@@ -101,7 +101,29 @@ describe('the package', function () {
       await lonely.stop()
       const { libp2p } = (await createGroupcache({ weight: 0, listen: [], discovery: [] })).unref()
       while (libp2p.services.pubsub.protocols.length === 0) await new Promise(resolve => setTimeout(resolve, 10))
-      console.log('ended')`)).to.equal('ended\n')
+      await new Promise(setImmediate)
+      console.log('ended', libp2p.services.pubsub.directPeerInitial.hasRef())`)).to.equal('ended false\n')
+  })
+
+  it('has a long key that begins with a byte order mark after a restart', async () => {
+    expect(await runCode(`
+      for (const life of ['first', 'second']) {
+        const cache = await createGroupcache({ ...HERE, folder: ${JSON.stringify(join(folder, 'values'))} })
+        const group = cache.group('g', { load: () => life })
+        while (life === 'second' && group.stats().items === 0) await new Promise(resolve => setTimeout(resolve, 10))
+        console.log(await group.get('\\ufeff' + 'k'.repeat(70)))
+        await cache.stop()
+      }`)).to.equal('first\nfirst\n')
+  })
+
+  it('stops though timers were faked while it started', async () => {
+    expect(await runCode(`
+      import { mock } from 'node:test'
+      mock.timers.enable()
+      const cache = await createGroupcache(HERE)
+      mock.timers.reset()
+      await cache.stop()
+      console.log('stopped')`)).to.equal('stopped\n')
   })
 
   it("mends the lists of an application's own libp2p", async () => {
@@ -130,8 +152,10 @@ describe('the package', function () {
       await cache.stop()
     })`
     expect(await run('--eval', code)).to.include('at LoadRun.settle ')
-    const [, line] = /LoadRun\.settle .*load-run\.ts:(\d+)/.exec(await run('--enable-source-maps', '--eval', code)) ?? []
-    expect(readFileSync(join(ROOT, 'src/group/load-run.ts'), 'utf8').split('\n')[Number(line) - 1]).to.include('new Promise')
+    for (const flag of ['--enable-source-maps', '--import=tsx']) {
+      const [, line] = /LoadRun\.settle .*load-run\.ts:(\d+)/.exec(await run(flag, '--eval', code)) ?? []
+      expect(readFileSync(join(ROOT, 'src/group/load-run.ts'), 'utf8').split('\n')[Number(line) - 1], flag).to.include('new Promise')
+    }
   })
 
   describe('has types at each entry', () => {

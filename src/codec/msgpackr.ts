@@ -12,5 +12,5 @@ export const NATIVE_AFTER_BYTES = 1_000_000
 /** Loads the native part, which all decoders use from then on. */
 export function loadNative (): void {
   // if a deploy has deleted its files meanwhile, JavaScript goes on with the same results
-  import('msgpackr').catch(() => {})
+  import('./native-strings.js').catch(() => {})
 }

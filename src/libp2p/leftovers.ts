@@ -79,7 +79,7 @@ export class GonePeers {
 
 // ---- what keeps a process running ----
 //
-// libp2p has no `unref()`, so this code unrefs each handle itself: sockets, two timers of gossipsub's, and one of yamux's. If a later
+// libp2p has no `unref()`, so this code unrefs each handle itself: sockets, three timers of gossipsub's, and one of yamux's. If a later
 // version keeps them elsewhere, the process runs on until the node is stopped.
 
 /** What Node's servers, sockets and timers have in common. */
@@ -88,7 +88,7 @@ interface Handle { ref?: () => void, unref?: () => void }
 /** The libp2p components that hold such handles. */
 interface Parts extends Omit<GroupcacheComponents, 'pubsub'> {
   transportManager?: { getListeners?: () => Array<{ server?: Handle }> }
-  pubsub?: { score?: { _backgroundInterval?: Handle }, status?: { heartbeatTimeout?: Handle } }
+  pubsub?: { directPeerInitial?: Handle | null, score?: { _backgroundInterval?: Handle }, status?: { heartbeatTimeout?: Handle } }
 }
 
 /** Milliseconds within which the first ping of a connection is usually answered. */
@@ -117,10 +117,10 @@ export class EventLoopHold {
     this.renew()
   }
 
-  /** Treats a timer that was unref'd as one of the node's handles, in place of the last such timer. */
+  /** Treats a timer as one of the node's handles, in place of the last such timer. */
   add (timer: Handle): void {
     this.#timer = timer
-    if (this.#isHeld) timer.ref?.()
+    this.renew()
   }
 
   /** Applies an earlier `unref()` to the handles that the node has now. */
@@ -149,6 +149,7 @@ export class EventLoopHold {
       ...(transportManager?.getListeners?.() ?? []).map(({ server }) => server),
       ...connectionManager.getConnections().flatMap(handlesOf),
       this.#timer,
+      pubsub?.directPeerInitial ?? undefined,
       pubsub?.score?._backgroundInterval,
       pubsub?.status?.heartbeatTimeout
     ]
