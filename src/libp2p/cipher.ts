@@ -1,15 +1,13 @@
 // Chooses the quickest implementation of Noise's cipher, ChaCha20-Poly1305, for each message. All three write the same bytes.
 //
 //   Node's       is quickest for long messages, but takes as long to set up as to encrypt 10 kB
-//   libsodium    is quickest for short ones. It takes 20 ms to load and some megabytes, so only a busy process loads it
+//   libsodium    is quickest for short ones. It takes 20 ms to load and some megabytes, so a process starts without it
 //   Noise's own  stands in for Node's, which Bun and Node in FIPS mode lack
 
 import { createCipheriv, createDecipheriv, getCiphers, randomInt } from 'node:crypto'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { systemClock } from '../clock.js'
 import { messageOf } from '../errors.js'
 import { lapsed } from './lapsed.js'
-import type { Clock } from '../clock.js'
 import type { ICryptoInterface } from '@libp2p/noise'
 
 export type BytesOrList = Uint8Array | Uint8ArrayList
@@ -19,10 +17,8 @@ export const TAG_BYTES = 16
 const WITH_TAG = { authTagLength: TAG_BYTES }
 /** Node's cipher is quicker than libsodium beyond this length. */
 const MAX_SODIUM_BYTES = 5 * 1024
-/** A process is busy if its short messages have so many bytes within so many milliseconds. With fewer, libsodium would not save the time of its loading. */
-export const BUSY = { bytes: 2_000_000, within: 10_000 }
-/** Each message counts for this many bytes more than it has. */
-const BYTES_PER_MESSAGE = 500
+/** A process loads libsodium after so many short messages. With fewer, it would not save the time of its loading. */
+export const SODIUM_AFTER = 1_000
 
 type ChaCha = Pick<ICryptoInterface, 'chaCha20Poly1305Encrypt' | 'chaCha20Poly1305Decrypt'>
 
@@ -33,16 +29,12 @@ export function hasNodeCipher (): boolean {
 export class Cipher implements ChaCha {
   /** Settles when libsodium is in use, or has failed to load. Undefined until it is needed. */
   loading: Promise<void> | undefined
-  readonly #clock: Pick<Clock, 'now'>
   readonly #standIn: ChaCha | undefined
   #sodium: Sodium | undefined
-  /** Counts the bytes of short messages since `#countedFrom`. */
-  #count = 0
-  #countedFrom = 0
+  #shortMessages = 0
 
   /** @param standIn - takes the place of Node's cipher */
-  constructor (standIn?: ChaCha, clock: Pick<Clock, 'now'> = systemClock) {
-    this.#clock = clock
+  constructor (standIn?: ChaCha) {
     this.#standIn = standIn
   }
 
@@ -77,16 +69,12 @@ export class Cipher implements ChaCha {
     return plain
   }
 
-  /** Returns libsodium if it suits the message and is loaded. Begins to load it when the process is busy. */
+  /** Returns libsodium if it suits the message and is loaded. Begins to load it when that pays. */
   #sodiumFor (length: number, context: Uint8Array): Sodium | undefined {
     // only the messages of a handshake have a context
     if (length > MAX_SODIUM_BYTES || context.length > 0) return undefined
     if (this.loading !== undefined) return this.#sodium
-    if (this.#count === 0) this.#countedFrom = this.#clock.now()
-    this.#count += BYTES_PER_MESSAGE + length
-    if (this.#count < BUSY.bytes) return undefined
-    this.#count = 0
-    if (this.#clock.now() - this.#countedFrom <= BUSY.within) this.loading = this.#load()
+    if (++this.#shortMessages === SODIUM_AFTER) this.loading = this.#load()
     return undefined
   }
 

@@ -3,9 +3,8 @@ import { expect } from 'chai'
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { BUSY, Cipher, encryptBorrowed } from '../../../src/libp2p/cipher.js'
+import { Cipher, SODIUM_AFTER, encryptBorrowed } from '../../../src/libp2p/cipher.js'
 import { cryptoFor } from '../../../src/libp2p/noise.js'
-import { FakeClock } from '../../support/fake-clock.js'
 import { all, patch } from '../../support/patch.js'
 
 const bytes = (length: number, from = 0): Uint8Array => Uint8Array.from({ length }, (_, i) => (from + i) * 7 % 251)
@@ -14,14 +13,10 @@ const [NONCE, KEY, NONE] = [bytes(12, 1), bytes(32, 2), bytes(0)]
 /** On both sides of each length at which another implementation takes over. */
 const LENGTHS = [0, 1, 64, 5_120, 5_121, 65_519]
 
-/** A cipher that has had many short messages, within `ms` milliseconds. */
-async function used (ms: number): Promise<Cipher> {
-  const clock = new FakeClock()
-  const cipher = new Cipher(undefined, clock)
-  for (let i = 0; i < BUSY.bytes; i += 1_000) {
-    cipher.chaCha20Poly1305Encrypt(new Uint8Array(1_000), NONCE, NONE, KEY)
-    clock.jump(ms * 1_000 / BUSY.bytes)
-  }
+/** A cipher that has had so many short messages. */
+async function used (messages: number): Promise<Cipher> {
+  const cipher = new Cipher()
+  for (let i = 0; i < messages; i++) cipher.chaCha20Poly1305Encrypt(new Uint8Array(100), NONCE, NONE, KEY)
   await cipher.loading
   return cipher
 }
@@ -39,10 +34,10 @@ function expectSameAsNoise (cipher: Pick<Cipher, 'chaCha20Poly1305Encrypt' | 'ch
 }
 
 describe('the cipher', () => {
-  for (const [name, ms] of [['a calm process', 2 * BUSY.within], ['a busy process', 0]] as const) {
+  for (const [name, isUsed] of [['a new process', false], ['a process that has sent much', true]] as const) {
     describe(`of ${name}`, () => {
       let cipher: Cipher
-      before(async () => { cipher = await used(ms) })
+      before(async () => { cipher = await used(isUsed ? SODIUM_AFTER : 0) })
 
       it('writes and reads what Noise does', () => { expectSameAsNoise(cipher) })
 
@@ -61,9 +56,9 @@ describe('the cipher', () => {
         expect(plain.map(hex)).to.deep.equal([1, 2].map(from => hex(bytes(100, from))))
       })
 
-      it(ms === 0 ? 'lends the memory of libsodium' : 'does not load libsodium', () => {
+      it(isUsed ? 'lends the memory of libsodium' : 'does not load libsodium', () => {
         const [one, other] = [1, 2].map(from => encryptBorrowed({ encrypt: plain => cipher.chaCha20Poly1305Encrypt(plain, NONCE, NONE, KEY) }, bytes(100, from))).map(hex)
-        expect([cipher.loading !== undefined, one === other]).to.deep.equal([ms === 0, ms === 0])
+        expect([cipher.loading !== undefined, one === other]).to.deep.equal([isUsed, isUsed])
       })
     })
   }
