@@ -62,6 +62,9 @@ export const trimPackages = {
     })
     build.onEnd(() => ({ errors: [...unseen].map(file => ({ text: `expected ${file} among the packed files` })) }))
 
+    // the source cannot name this entry, which lacks the native part: its types do not compile
+    build.onResolve({ filter: /^msgpackr$/ }, ({ importer, kind, resolveDir }) => importer.endsWith('native-strings.ts') ? undefined : build.resolve('msgpackr/pack', { kind, resolveDir }))
+
     // packed apart, since esbuild leaves nothing out of a module that is required
     build.onResolve({ filter: /^rare-keys$/ }, ({ path, resolveDir }) => ({ path: `node_modules/@noble/curves/${path}.js`, namespace: 'trimmed', pluginData: resolveDir }))
     build.onLoad({ filter: /^/, namespace: 'trimmed' }, async ({ pluginData: resolveDir }) => {

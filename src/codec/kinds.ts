@@ -2,8 +2,8 @@
 // MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value instead of misreading it.
 // docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class becomes the result of its toJSON, or else its data.
 
+import { C1, addExtension } from 'msgpackr'
 import { types } from 'node:util'
-import { C1, addExtension } from './msgpackr.js'
 import { isPlainList } from './plain-list.js'
 
 /** Receives a note on how an instance of a class was converted. */

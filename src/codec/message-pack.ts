@@ -1,9 +1,9 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
+import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr'
 import { DEFAULT_FORMAT } from '../constants.js'
 import { builtIn, onlyReading } from './built-in.js'
 import { fromPlain, isPlainText, toPlain } from './kinds.js'
-import { NATIVE_AFTER_BYTES, Packr, RESET_BUFFER_MODE, Unpackr, loadNative } from './msgpackr.js'
 import { isPlainList } from './plain-list.js'
 import type { Codec } from '../interface/group.js'
 import type { Tell } from './kinds.js'
@@ -26,7 +26,7 @@ export function messagePack<V> (): Codec<V> {
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
   // a process that only reads needs none
-  let packr: InstanceType<typeof Packr> | undefined
+  let packr: Packr | undefined
   const encode = (value: V, tell: Tell = () => {}): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
@@ -56,10 +56,17 @@ export function messagePack<V> (): Codec<V> {
 
 /** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */
 const desk = Buffer.alloc(1_024)
-let bytesUntilNative = NATIVE_AFTER_BYTES
+
+/** msgpackr's native part reads strings a quarter quicker, and pays for its loading after so many decoded bytes. */
+let bytesUntilNative = 1_000_000
+
+function loadNative (): void {
+  // if a deploy has deleted its files meanwhile, JavaScript goes on with the same results
+  import('./native-strings.js').catch(() => {})
+}
 
 /** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
-function unpack (unpackr: InstanceType<typeof Unpackr>, bytes: Uint8Array): unknown {
+function unpack (unpackr: Unpackr, bytes: Uint8Array): unknown {
   const { length } = bytes
   if (bytesUntilNative > 0 && (bytesUntilNative -= length) <= 0) loadNative()
   if (length === 0 || length > desk.length) return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))

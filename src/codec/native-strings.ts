@@ -1,3 +1,3 @@
-// msgpackr's main entry gives its native part to all decoders.
+// Gives msgpackr's native part to all decoders. In dist/, all other files import msgpackr without it: see scripts/trim-packages.mjs.
 
 import 'msgpackr'

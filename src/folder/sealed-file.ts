@@ -6,7 +6,7 @@
 //          Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the number of the part. Also sealed: whether it is the last.
 //   in the parts together: records, each with its length in 4 bytes, as MessagePack
 
-import { Packr } from '../codec/msgpackr.js'
+import { Packr } from 'msgpackr'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { MAX_VALUE_BYTES } from '../constants.js'
 import { release } from '../tables/release.js'
@@ -52,9 +52,9 @@ const LAST = 2 ** 31
 const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
 /** Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised yet. */
 const RECORDS_AT_ONCE = 32
-let made: InstanceType<typeof Packr> | undefined
+let made: Packr | undefined
 /** Most processes have no folder, and need none. */
-const packr = (): InstanceType<typeof Packr> => (made ??= new Packr({ useRecords: false, moreTypes: false }))
+const packr = (): Packr => (made ??= new Packr({ useRecords: false, moreTypes: false }))
 
 /** Seals or opens the parts of one file, in order. */
 class Seal {
