@@ -1,4 +1,4 @@
-// Leaves out of packed dependencies what each start would pay for, and no member uses. The source runs without these changes; test/package.spec.ts tries them.
+// Changes packed dependencies, so that a start loads less: what no member uses is left out, and what few use is loaded late. The source runs without these changes; test/package.spec.ts tries them.
 // A build fails if an update has changed one of these places.
 
 import { readFileSync } from 'node:fs'

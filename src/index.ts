@@ -46,7 +46,7 @@ export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, Gr
 export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './interface/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
-// libp2p is most of the code to load. This function imports it lazily, so a process that starts no node does not load it.
+// This function imports libp2p lazily, so a process that starts no node does not load it.
 
 /**
  * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub.

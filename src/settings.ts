@@ -64,7 +64,7 @@ const warned = new Set<string>()
 
 /** Warns of leftovers in a value, and leaves them there: members of earlier releases do, so trimming would split a cluster during an upgrade. */
 function asWritten (option: keyof typeof EFFECTS, value: string): string {
-  // spares a start the tables of Unicode
+  // plain names skip the patterns, which load tables of Unicode
   if (/^[\w./-]*$/.test(value)) return value
   const cause = LEFTOVERS.find(([pattern]) => pattern.test(value))?.[1]
   if (cause === undefined) return value

@@ -73,7 +73,7 @@ const MAX_EARLY_STREAMS = 100
 
 /**
  * Milliseconds after which a member that only asks and does not listen loads gossipsub and fills its peer store. It is often a script or a serverless function, which wants its first value soon, and may end before.
- * It misses no news: a second after its start, each member announces itself and swaps tables again.
+ * The member catches up on news: a second after its start, each member announces itself and swaps tables again.
  */
 const GOSSIP_AFTER = 300
 
@@ -182,8 +182,8 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       afterStart: async () => {
         introductions?.open()
         const gossipsLate = this.#loadGossipsub !== undefined
-        await Promise.all([gossipsLate ? undefined : introductions?.store(), this.afterStart()])
         if (gossipsLate) this.#gossipLater()
+        await Promise.all([gossipsLate ? undefined : introductions?.store(), this.afterStart()])
       },
       beforeStop: () => this.beforeStop(),
       stop: async () => {
@@ -223,9 +223,10 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   #gossipLater (): void {
     this.#gossipTimer = setRealTimeout(() => {
-      this.#inTurn(() => this.#beginGossip()).catch((err: unknown) => { lapsed('@libp2p/gossipsub', `it did not start (${messageOf(err)}), so this process learns of other members late`) })
+      if (this.libp2p.status !== 'started') this.#gossipLater()
+      else this.#inTurn(() => this.#beginGossip()).catch((err: unknown) => { lapsed('@libp2p/gossipsub', `it did not start (${messageOf(err)}), so this process learns of other members late`) })
     }, GOSSIP_AFTER)
-    // until gossipsub has its timers, nothing else may keep the process running
+    // this timer keeps the process running until gossipsub has its own, also through a slow start or stop
     this.#hold.add(this.#gossipTimer)
   }
 

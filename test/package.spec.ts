@@ -105,6 +105,21 @@ describe('the package', function () {
       console.log('ended', libp2p.services.pubsub.directPeerInitial.hasRef())`)).to.equal('ended false\n')
   })
 
+  it('keeps a process without a port running while a source of discovery is slow to start', async () => {
+    expect(await runCode(`
+      const source = { start: () => new Promise(resolve => setTimeout(resolve, 700).unref()), stop () {} }
+      await (await createGroupcache({ weight: 0, listen: [], discovery: [() => source] })).stop()
+      console.log('stopped')`)).to.equal('stopped\n')
+  })
+
+  it('loses none of several writes to one record of the peer store', async () => {
+    expect(await runCode(`
+      const cache = await createGroupcache(HERE)
+      await Promise.all(['a', 'b', 'c'].map(tag => cache.libp2p.peerStore.merge(cache.peerId, { tags: { [tag]: {} } })))
+      console.log(...(await cache.libp2p.peerStore.get(cache.peerId)).tags.keys())
+      await cache.stop()`)).to.equal('a b c\n')
+  })
+
   it('has a long key that begins with a byte order mark after a restart', async () => {
     expect(await runCode(`
       for (const life of ['first', 'second']) {

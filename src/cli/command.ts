@@ -110,7 +110,7 @@ export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { 
 /** Characters that no token has, by kind. The first that fits is named. */
 const NOT_IN_TOKENS: ReadonlyArray<readonly [RegExp, string]> = [
   [/[\r\n]/, 'several lines'],
-  [/[\p{Pi}\p{Pf}\u201E\u201A]/u, 'typographic quotes'],
+  [/[\p{Pi}\p{Pf}„‚]/u, 'typographic quotes'],
   [/["']/, 'quotes'],
   [/[\s\p{Cc}\p{Cf}]/u, 'a blank or an invisible character'],
   [/[^\w.~+/=-]/, 'other characters']

@@ -25,7 +25,7 @@ export function messagePack<V> (): Codec<V> {
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
-  // a process that only reads needs none
+  // a process that only reads needs no encoder
   let packr: Packr | undefined
   const encode = (value: V, tell: Tell = () => {}): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5

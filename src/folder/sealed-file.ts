@@ -53,7 +53,7 @@ const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
 /** Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised yet. */
 const RECORDS_AT_ONCE = 32
 let made: Packr | undefined
-/** Most processes have no folder, and need none. */
+/** Makes the encoder at its first use: most processes have no folder. */
 const packr = (): Packr => (made ??= new Packr({ useRecords: false, moreTypes: false }))
 
 /** Seals or opens the parts of one file, in order. */
