@@ -19,6 +19,8 @@ export interface ReachInit {
   random: () => number
   /** The ids of all other members. */
   others: () => readonly string[]
+  /** Whether this node has ever reached a member, or was reached by it. @default it has */
+  hasMet?: ((id: string) => boolean) | undefined
   transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'isCrowded' | 'pingBy'>
   /** This node cannot reach a member that `via` reaches. Called once for each member, until the two are connected again. @default nobody is told */
   onApart?: ((id: string, via: string) => void) | undefined
@@ -97,7 +99,16 @@ export class Reach {
         if (said === 'unknown') hearsay = said
       }
     }
-    return hearsay === 'silent' && await this.mayBeThere(refused, answered) ? 'unknown' : hearsay
+    return hearsay === 'silent' && (this.knowsOnlyByNews(id) || await this.mayBeThere(refused, answered)) ? 'unknown' : hearsay
+  }
+
+  /**
+   * Whether this node has met no member yet, and so has nobody to ask. 1. A newcomer connects to A; 2. A passes on news of B before its own table arrives; 3. a firewall refuses between the newcomer and B;
+   * 4. the newcomer would take B for dead, and finish a removal of B's key alone.
+   */
+  knowsOnlyByNews (id: string): boolean {
+    const { others, hasMet = () => true } = this.#init
+    return others().includes(id) && !others().some(hasMet)
   }
 
   /**

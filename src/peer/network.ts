@@ -155,6 +155,7 @@ export class Network implements Others {
       random,
       others,
       onApart,
+      hasMet: id => this.peer(id).wasMet,
       transport: {
         connect: id => dialler.tryConnect(this.peer(id).peerId),
         isConnected: id => dialler.isConnected(this.peer(id).peerId),
@@ -266,6 +267,8 @@ export interface PeerSettings extends LinkSettings {
 export class Peer implements Other {
   readonly id: string
   readonly peerId: PeerId
+  /** There was a connection to the peer, or a stream. */
+  wasMet = false
   readonly #settings: PeerSettings
   readonly #link: Link
   /** The streams on which the peer asks this node, the oldest first. */
@@ -292,6 +295,7 @@ export class Peer implements Other {
     this.#settings = settings
     this.#link = new Link(peerId, settings, {
       onOpen: () => {
+        this.wasMet = true
         this.#tried(settings.clock.now(), false)
         settings.onStream(this)
       },
@@ -514,6 +518,7 @@ export class Peer implements Other {
 
   /** Called when a connection to the peer has opened. */
   connected (): void {
+    this.wasMet = true
     this.#settings.onConnected(this.id)
     this.reached()
     this.#link.goStraight()
@@ -521,6 +526,7 @@ export class Peer implements Other {
 
   /** The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening is on a new connection. */
   disconnected (reason: Error): void {
+    this.wasMet = true
     if (this.#leaving !== undefined) this.ended(reason)
     else if (this.#link.via === undefined) this.#link.open?.close(reason)
   }
