@@ -174,7 +174,7 @@ export class EntryStore<V> implements Home {
     const until = freshUntil[slot] as number
     const from = address[slot] as number
     const lease = isOwner ? undefined : this.#slots.lease[slot]
-    if (now >= until || from === NOWHERE || lease?.isRunning(now) === false) return false
+    if (now >= until || from === NOWHERE || lease?.allowsServing(now) === false) return false
     found.mayKeep = lease === undefined
     const count = demandCount[slot] as number
     const when = demandWhen[slot] as number

@@ -72,9 +72,9 @@ export class Entry<V> {
     return this.#isStored ? this.#home?.demandAt(this.#slot) : this.#demand
   }
 
-  /** Whether the ttl has not passed and the lease, if there is one, is running. */
+  /** Whether the ttl has not passed and the lease, if there is one, allows serving. */
   isFresh (now: number): boolean {
-    return now < this.freshUntil && (this.lease === undefined || this.lease.isRunning(now))
+    return now < this.freshUntil && (this.lease === undefined || this.lease.allowsServing(now))
   }
 
   /** Milliseconds for which it is still fresh; 0 = it is old. */

@@ -39,6 +39,11 @@ export class Lease {
     return now < this.until
   }
 
+  /** Whether values under this lease may be served. */
+  allowsServing (now: number): boolean {
+    return now < this.until
+  }
+
   /** @param until - keep the contact alive until this time */
   need (until: number): void {
     if (until > this.neededUntil) this.neededUntil = until
@@ -84,6 +89,12 @@ export class HeirLease extends Lease {
  */
 const UNHEARD = LEASE / 2
 
+/**
+ * Milliseconds after a change of the ring for which values are served before contact with their new owner has begun. A process that has just started takes a tenth of a second to
+ * answer, and every list would wait for it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
+ */
+export const CONTACT_EXPECTED = 500
+
 /** This member's contact with a key's new owner, after a change of the ring. */
 class NewOwnerContact {
   readonly #owner: string
@@ -101,6 +112,10 @@ class NewOwnerContact {
   isRunning (now: number): boolean {
     if (this.lease === undefined && now - this.#changedAt <= UNHEARD) this.lease = this.#ring.lease(this.#owner)
     return this.lease?.isRunning(now) === true
+  }
+
+  isRunningOrExpected (now: number): boolean {
+    return this.isRunning(now) || (this.lease === undefined && now - this.#changedAt < CONTACT_EXPECTED)
   }
 }
 
@@ -125,6 +140,10 @@ export class MovedLease extends Lease {
 
   override isRunning (now: number): boolean {
     return this.peer !== NOBODY && this.#contact.isRunning(now)
+  }
+
+  override allowsServing (now: number): boolean {
+    return this.peer !== NOBODY && this.#contact.isRunningOrExpected(now)
   }
 
   /**
@@ -240,7 +259,15 @@ class HandedLease extends Lease {
   }
 
   override isRunning (now: number): boolean {
-    if (this.peer !== this.#ring.self && !this.#present.isRunning(now)) return false
+    return (this.peer === this.#ring.self || this.#present.isRunning(now)) && this.#hearsEarlier(now)
+  }
+
+  override allowsServing (now: number): boolean {
+    return (this.peer === this.#ring.self || this.#present.isRunningOrExpected(now)) && this.#hearsEarlier(now)
+  }
+
+  /** Whether no former owner can have removed the values unnoticed. */
+  #hearsEarlier (now: number): boolean {
     if (this.#earlier.every(lease => lease.isRunning(now))) return true
     // a member that has left removes nothing more. It told this member of its earlier removals, or it would still have had to wait
     const hasLeft = (lease: Lease): boolean => !lease.isRunning(now) && now < lease.toldUntil && this.#ring.hasLeft(lease.peer)

@@ -31,6 +31,8 @@ export interface RecipientInit {
   coherence: Pick<Coherence, 'standing' | 'takeOverCheck'>
   /** Used for members of earlier versions, which are offered keys and fetch the values themselves. */
   makeOffers: MakeOffers
+  /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
+  pace: () => number
   /** Reports the keys that were meant for a new owner, and which of them it has taken. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
   onGiven: (group: string, keys: readonly string[], taken: ReadonlySet<string>, isOver: boolean) => void
   /** Second copies have arrived. @param refused - positions of those that the member did not keep */
@@ -75,8 +77,6 @@ export class Recipient {
   isSilent = false
   /** The member holds second copies for this node, or is about to. */
   hasCopies = false
-  /** Pause per value that the member owns now, in milliseconds: after a change of the ring all members are busy, and the member fetches urgent values itself. */
-  pace = 0
   /** The member will take the place of this node, which is about to stop: its second copies are sent without pauses. */
   isHeir = false
   readonly #init: RecipientInit
@@ -171,13 +171,13 @@ export class Recipient {
   }
 
   async #sendAll (): Promise<void> {
-    const { clock, coherence: { standing } } = this.#init
+    const { clock, pace, coherence: { standing } } = this.#init
     const underWay = new Set<Promise<void>>()
     do {
       // this node was frozen, so its values may be old
       if (clock.now() >= standing.until) await standing.regain()
       const isOwner = this.#awaited.length === 0 && this.#gifts.size > 0
-      const most = (isOwner || this.isHeir) && this.#bond !== 0 && this.pace === 0 ? MOST_UNDER_WAY : 1
+      const most = (isOwner || this.isHeir) && this.#bond !== 0 && pace() === 0 ? MOST_UNDER_WAY : 1
       const sending: Promise<void> = this.#sendFrame(isOwner).finally(() => { underWay.delete(sending) })
       underWay.add(sending)
       while (underWay.size >= most) await Promise.race(underWay)
@@ -188,7 +188,7 @@ export class Recipient {
 
   /** Sends one frame, with as many values of one group as fit. @param isOwner - true = values that the member owns now; false = second copies */
   async #sendFrame (isOwner: boolean): Promise<void> {
-    const { network, clock, onLost, log } = this.#init
+    const { network, clock, pace, onLost, log } = this.#init
     const { message, copies, bytes, arrived, takeBack } = this.#nextLoad(isOwner)
     this.#underWay++
     if (copies.bond !== 0) this.#bond++
@@ -210,8 +210,8 @@ export class Recipient {
         this.#hasDropped = false
         onLost(this.id)
       }
-      const isWanted = (): boolean => this.isHeir || this.#awaited.length > 0 || (isOwner ? this.pace === 0 : this.#gifts.size > 0)
-      for (let left = isOwner ? copies.values.length * this.pace : bytes / COPIED_BYTES_PER_MS; left > 0 && !isWanted(); left -= LONGEST_PAUSE) await pause(clock, Math.min(left, LONGEST_PAUSE))
+      const isWanted = (): boolean => this.isHeir || this.#awaited.length > 0 || (isOwner ? pace() === 0 : this.#gifts.size > 0)
+      for (let left = isOwner ? copies.values.length * pace() : bytes / COPIED_BYTES_PER_MS; left > 0 && !isWanted(); left -= LONGEST_PAUSE) await pause(clock, Math.min(left, LONGEST_PAUSE))
     } catch (err) {
       this.#bond = 0
       takeBack()

@@ -17,7 +17,7 @@ import type { KeyOfGroup } from '../wire/messages.js'
 import type { RecipientInit } from './recipient.js'
 import type { Rings, View } from './view.js'
 
-export interface ReplicatorInit extends Omit<RecipientInit, 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
+export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
   view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
   onProgress: (progress: HandOverProgress) => void
@@ -42,6 +42,14 @@ const PAUSES = [200, 400, 1_000, 3_000, 10_000]
 const UNHURRIED = 3
 /** The pause per value shrinks so that a hand-over after a change of the ring fits into this time, however many values wait. */
 const BROUGHT_WITHIN = TAKE_OVER_WINDOW / 3
+/**
+ * Pause per value at a stop, in milliseconds, while other members ask this node for values: at full speed the new owners would keep their callers waiting. The pauses end after GENTLE_FOR,
+ * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY values needs all its time.
+ */
+const GENTLE = 0.3
+export const GENTLE_FOR = 750
+const GENTLE_PART = 0.15
+const MOST_GENTLY = 20_000
 /** During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the change. */
 const LATE = 400
 /** The most rounds in which this node sends its heir the values that it still lacks. */
@@ -67,6 +75,10 @@ class HandOver {
   left = 0
   /** The hand-over is in a long pause: new owners have not taken values for as long as members need to hear of a change. */
   isPausing = false
+  /** Pause per value after a change of the ring, in milliseconds. */
+  pace = 0
+  /** Only at a stop: until when it spares the new owners, and how many gets this node had served when it began. */
+  gentle: { readonly until: number, readonly served: number } | undefined
   onAnswered = (): void => {}
 
   constructor (reason: HandOverProgress['reason'], maxBytes = Infinity, room = new Map<string, number>()) {
@@ -113,6 +125,7 @@ export class Replicator {
     this.#rings = [init.view.rings()]
     this.#recipientInit = {
       ...init,
+      pace: this.#pace,
       onGiven: this.#onGiven,
       onCopied: this.#onCopied,
       onBequeathed: this.#onBequeathed,
@@ -304,7 +317,23 @@ export class Replicator {
     await Promise.resolve()
     this.#endHandOver()
     this.#handOver = handOver
+    const gentleFor = this.#moved > MOST_GENTLY ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
+    handOver.gentle = { until: this.#init.clock.now() + gentleFor, served: this.#served }
     await this.#bring(handOver, HURRIED_PAUSES, timeout)
+  }
+
+  get #moved (): number {
+    return [...this.#init.groups.values()].reduce((sum, { memory }) => sum + memory.moved, 0)
+  }
+
+  get #served (): number {
+    return [...this.#init.groups.values()].reduce((sum, { served }) => sum + served, 0)
+  }
+
+  /** See {@link RecipientInit.pace}. */
+  readonly #pace = (): number => {
+    const { gentle, pace = 0 } = this.#handOver ?? {}
+    return gentle !== undefined && this.#init.clock.now() < gentle.until && this.#served > gentle.served ? GENTLE : pace
   }
 
   /** Sends all values that this node owns to its heir, while this node goes on answering gets. Never rejects; resolves when it is done, or its limits are reached. */
@@ -403,12 +432,10 @@ export class Replicator {
     const { signal } = handOver.controller
     const owners = new Set<string>()
     handOver.left = handOver.open = 0
-    const waiting = [...this.#init.groups.values()].reduce((sum, { memory }) => sum + memory.moved, 0)
-    const pace = handOver.reason === 'stop' ? 0 : Math.min(UNHURRIED, BROUGHT_WITHIN / waiting)
+    if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#moved)
     await this.#goThrough(this.#due(handOver), ({ group, key }) => {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return
-      to.pace = pace
       to.add(group, key, true)
       if (!owners.has(to.id)) void this.#keepInTouch(to.id)
       owners.add(to.id)

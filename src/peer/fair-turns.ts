@@ -22,6 +22,12 @@ export const TURN_PART = 0.15
 export const LONGEST_TURN = 20
 /** Milliseconds without a request of another peer after which a peer counts as the only one that asks. */
 export const ALONE_AFTER = 10
+/**
+ * A peer saves up SAVED_PART of the time that passes, up to MOST_SAVED milliseconds, and may spend that beyond its turns. So the keys of an ordinary list are read at once. In turns alone they would
+ * take a round of the event loop for every few keys, with the peer's removals behind them.
+ */
+export const SAVED_PART = 0.1
+export const MOST_SAVED = 5
 /** Milliseconds charged for a value that is not in memory, for the work that follows the request. The loader's own work is not counted. */
 export const LOAD_CHARGE = 0.05
 /** A pass goes on into later rounds until some peer has used this part of its turn: to end a pass costs a further round. */
@@ -37,6 +43,9 @@ export class Share {
   pass = -1
   /** Milliseconds. */
   used = 0
+  /** Milliseconds that the peer has saved up, and when its last turn began. */
+  saved = 0
+  turnAt = Infinity
   /** One backlog for each of the peer's streams that has something waiting. */
   readonly backlogs: Backlog[] = []
 }
@@ -74,12 +83,15 @@ export class FairTurns {
   }
 
   /** Runs `work` in a peer's turn. `work` must check {@link isOver} after each frame. */
-  take (share: Share, work: () => void): void {
-    this.#beginTurn(share)
+  take (share: Share, work: () => void, hasWaited = false): void {
+    this.#beginTurn(share, hasWaited)
     try {
       work()
     } finally {
       share.used += this.#clock.now() - this.#begin
+      const spent = Math.min(share.saved, Math.max(0, share.used - this.#allowed))
+      share.saved -= spent
+      share.used -= spent
       if (share.used >= UNCOUNTED_PART * this.#allowed) this.#passLater(this.#lastAt)
     }
   }
@@ -111,7 +123,7 @@ export class FairTurns {
     this.#passLater()
   }
 
-  #beginTurn (share: Share): void {
+  #beginTurn (share: Share, hasWaited: boolean): void {
     const now = this.#clock.now()
     if (this.#last !== share) {
       this.#othersAt = this.#lastAt
@@ -124,7 +136,10 @@ export class FairTurns {
     }
     this.#isAlone = now - this.#othersAt >= ALONE_AFTER
     this.#begin = now
-    this.#end = now + this.#allowed - share.used
+    // a peer that has to wait saves nothing
+    if (!hasWaited && now > share.turnAt) share.saved = Math.min(MOST_SAVED, share.saved + (now - share.turnAt) * SAVED_PART)
+    share.turnAt = now
+    this.#end = now + this.#allowed + share.saved - share.used
     this.#looks = 0
   }
 
@@ -155,7 +170,7 @@ export class FairTurns {
     const backlog = share.backlogs.shift()
     if (backlog === undefined) return
     let isLeft = false
-    this.take(share, () => { isLeft = backlog() })
+    this.take(share, () => { isLeft = backlog() }, true)
     if (isLeft) share.backlogs.push(backlog)
   }
 }
