@@ -4,7 +4,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { isMap, isNativeError } from 'node:util/types'
 import { nextRound as inNextRound, untilNextRound, within } from '../clock.js'
-import { TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
+import { FEW_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
 import { LoadError, messageOf, show } from '../errors.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { outsideButTraced } from '../outside.js'
@@ -51,7 +51,10 @@ export interface LocalLoaderInit<V> {
 
 /** The call of `loadMany` begins after this many rounds of the event loop without a new key. In an idle process they take microseconds. */
 const QUIET_ROUNDS = 2
-/** While keys keep coming, gathering ends after MOST_GATHERING ms and MOST_ROUNDS rounds, or at the latest after LONGEST_GATHERING ms. In a busy process nearly each round brings some key, and the keys of one list have come by then. */
+/**
+ * Gathering ends after MOST_GATHERING ms: in a busy process a round takes as long, and nearly each one brings some key. Only while the rest of a list may be unread
+ * does it go on, for MOST_ROUNDS rounds or LONGEST_GATHERING ms.
+ */
 const MOST_GATHERING = 5
 const MOST_ROUNDS = 50
 export const LONGEST_GATHERING = 150
@@ -194,8 +197,9 @@ export class LocalLoader<V> {
 
   /** Resolves when no more keys come. */
   async #gathered ({ wanted }: Gathering): Promise<void> {
+    const begin = this.#init.clock.now()
     await untilNextRound(this.#init.clock)
-    await this.#quiet(() => wanted.size + this.#expected.asked)
+    await this.#quiet(() => wanted.size + this.#expected.asked, begin)
     const expected = this.#expected
     if (expected.asked === 0) return
     this.#expected = new Expected()
@@ -204,10 +208,10 @@ export class LocalLoader<V> {
   }
 
   /** Resolves when a count has stopped growing. Requests of other members are read a turn at a time, so not every round brings keys. */
-  async #quiet (count: () => number): Promise<void> {
-    const { clock } = this.#init
-    const begin = clock.now()
-    const isLate = (rounds: number): boolean => clock.now() >= begin + (rounds < MOST_ROUNDS ? LONGEST_GATHERING : MOST_GATHERING)
+  async #quiet (count: () => number, begin = this.#init.clock.now()): Promise<void> {
+    const { clock, waiting } = this.#init
+    const mayBeCut = (): boolean => waiting() !== 0 || count() >= FEW_KEYS
+    const isLate = (rounds: number): boolean => clock.now() >= begin + (rounds < MOST_ROUNDS && mayBeCut() ? LONGEST_GATHERING : MOST_GATHERING)
     for (let quiet = 0, rounds = 0; quiet < this.#patience && !isLate(rounds); rounds++) {
       const before = count()
       await untilNextRound(this.#init.clock)
