@@ -563,6 +563,7 @@ export class GroupMemory<V> implements Tenant {
   /** Call at every change of the ring. Each guest's lease decides its fate. Values that this member no longer owns wait for their new owner. */
   reassign (ring: NewRing): void {
     const now = this.#clock.now()
+    let hasInherited = false
     // values with the same lease and the same new owner share one fate
     const fates = new Map<Lease | undefined, Map<string | undefined, Fate>>()
     const fateOf = (owner: string | undefined, lease: Lease | undefined): Fate => {
@@ -570,7 +571,7 @@ export class GroupMemory<V> implements Tenant {
       if (ofLease === undefined) fates.set(lease, ofLease = new Map<string | undefined, Fate>())
       let fate = ofLease.get(owner)
       if (fate === undefined) {
-        fate = lease !== undefined ? lease.fate(owner, ring, now) : owner === ring.self ? 'own' : new MovedLease(owner, ring, now)
+        fate = lease !== undefined ? lease.fate(owner, ring, now) : owner === ring.self ? 'own' : new MovedLease(owner, ring, now, !hasInherited)
         ofLease.set(owner, fate)
       }
       return fate
@@ -586,7 +587,7 @@ export class GroupMemory<V> implements Tenant {
       }
     }
     // an heirloom's fate is the same for every owner but its sender, which owns nothing once it has an heir
-    let hasInherited = this.#inherit({ ...byOwner, ofAll: lease => ring.heirs.get(lease?.peer ?? '') === ring.self ? byOwner.ofAll(lease) : undefined })
+    hasInherited = this.#inherit({ ...byOwner, ofAll: lease => ring.heirs.get(lease?.peer ?? '') === ring.self ? byOwner.ofAll(lease) : undefined })
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
       const inherited = store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace)

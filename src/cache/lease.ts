@@ -90,7 +90,7 @@ export class HeirLease extends Lease {
 const UNHEARD = LEASE / 2
 
 /**
- * Milliseconds after a change of the ring for which values are served before contact with their new owner has begun. A process that has just started takes a tenth of a second to
+ * Milliseconds after a change of the ring for which values are served while this member waits for their new owner's first answer. A process that has just started takes a tenth of a second to
  * answer, and every list would wait for it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
  */
 export const CONTACT_EXPECTED = 500
@@ -115,7 +115,7 @@ class NewOwnerContact {
   }
 
   isRunningOrExpected (now: number): boolean {
-    return this.isRunning(now) || (this.lease === undefined && now - this.#changedAt < CONTACT_EXPECTED)
+    return this.isRunning(now) || (this.lease === undefined && now - this.#changedAt < CONTACT_EXPECTED && this.#ring.isSought(this.#owner))
   }
 }
 
@@ -126,10 +126,16 @@ class NewOwnerContact {
 export class MovedLease extends Lease {
   readonly #changedAt: number
   readonly #contact: NewOwnerContact
+  readonly #wereOwn: boolean
 
-  /** @param owner - undefined = nobody owns them */
-  constructor (owner: string | undefined, ring: NewRing, now: number) {
+  /**
+   * @param owner - undefined = nobody owns them
+   * @param wereOwn - this member owned the values until now. Others are not served before contact: 1. this member is cut off from their last owner; 2. the key
+   * moves on; 3. that owner has waited out its lease, and finishes a removal
+   */
+  constructor (owner: string | undefined, ring: NewRing, now: number, wereOwn = false) {
     super(owner ?? NOBODY, -Infinity)
+    this.#wereOwn = wereOwn
     this.#changedAt = now
     this.#contact = new NewOwnerContact(this.peer, ring, now)
   }
@@ -143,7 +149,7 @@ export class MovedLease extends Lease {
   }
 
   override allowsServing (now: number): boolean {
-    return this.peer !== NOBODY && this.#contact.isRunningOrExpected(now)
+    return this.#wereOwn && this.peer !== NOBODY ? this.#contact.isRunningOrExpected(now) : this.isRunning(now)
   }
 
   /**
@@ -205,6 +211,8 @@ export interface NewRing {
   readonly heirs: ReadonlyMap<string, string>
   /** This member's present lease from another member, if any. */
   lease (id: string): Lease | undefined
+  /** Whether this member is trying to get in contact with another one, and has neither an answer nor a failure yet. */
+  isSought (id: string): boolean
   /** Whether a process has left the cluster or died. False for one that the user removed, which may still run. */
   hasLeft (id: string): boolean
   /** Whether the other members have reported all removals since a time; undefined = they are yet to be asked. */

@@ -44,12 +44,12 @@ const UNHURRIED = 3
 const BROUGHT_WITHIN = TAKE_OVER_WINDOW / 3
 /**
  * Pause per value at a stop, in milliseconds, while other members ask this node for values: at full speed the new owners would keep their callers waiting. The pauses end after GENTLE_FOR,
- * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY values needs all its time.
+ * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY needs all its time.
  */
 const GENTLE = 0.3
 export const GENTLE_FOR = 750
 const GENTLE_PART = 0.15
-const MOST_GENTLY = 20_000
+const MOST_GENTLY = { values: 20_000, bytes: 32 * 1024 * 1024 }
 /** During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the change. */
 const LATE = 400
 /** The most rounds in which this node sends its heir the values that it still lacks. */
@@ -317,17 +317,18 @@ export class Replicator {
     await Promise.resolve()
     this.#endHandOver()
     this.#handOver = handOver
-    const gentleFor = this.#moved > MOST_GENTLY ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
+    const hasMuch = this.#sum(({ memory }) => memory.moved) > MOST_GENTLY.values || this.#sum(({ memory }) => memory.bytes) > MOST_GENTLY.bytes
+    const gentleFor = hasMuch ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
     handOver.gentle = { until: this.#init.clock.now() + gentleFor, served: this.#served }
     await this.#bring(handOver, HURRIED_PAUSES, timeout)
   }
 
-  get #moved (): number {
-    return [...this.#init.groups.values()].reduce((sum, { memory }) => sum + memory.moved, 0)
+  #sum (of: (group: GroupServer) => number): number {
+    return [...this.#init.groups.values()].reduce((sum, group) => sum + of(group), 0)
   }
 
   get #served (): number {
-    return [...this.#init.groups.values()].reduce((sum, { served }) => sum + served, 0)
+    return this.#sum(({ served }) => served)
   }
 
   /** See {@link RecipientInit.pace}. */
@@ -432,7 +433,7 @@ export class Replicator {
     const { signal } = handOver.controller
     const owners = new Set<string>()
     handOver.left = handOver.open = 0
-    if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#moved)
+    if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#sum(({ memory }) => memory.moved))
     await this.#goThrough(this.#due(handOver), ({ group, key }) => {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return

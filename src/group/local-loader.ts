@@ -4,7 +4,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { isMap, isNativeError } from 'node:util/types'
 import { nextRound as inNextRound, untilNextRound, within } from '../clock.js'
-import { FEW_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
+import { FEW_KEYS, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
 import { LoadError, messageOf, show } from '../errors.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { outsideButTraced } from '../outside.js'
@@ -197,9 +197,9 @@ export class LocalLoader<V> {
 
   /** Resolves when no more keys come. */
   async #gathered ({ wanted }: Gathering): Promise<void> {
-    const begin = this.#init.clock.now()
+    const [begin, gets] = [this.#init.clock.now(), this.#init.gets()]
     await untilNextRound(this.#init.clock)
-    await this.#quiet(() => wanted.size + this.#expected.asked, begin)
+    await this.#quiet(() => wanted.size + this.#expected.asked, begin, gets)
     const expected = this.#expected
     if (expected.asked === 0) return
     this.#expected = new Expected()
@@ -208,9 +208,10 @@ export class LocalLoader<V> {
   }
 
   /** Resolves when a count has stopped growing. Requests of other members are read a turn at a time, so not every round brings keys. */
-  async #quiet (count: () => number, begin = this.#init.clock.now()): Promise<void> {
-    const { clock, waiting } = this.#init
-    const mayBeCut = (): boolean => waiting() !== 0 || count() >= FEW_KEYS
+  async #quiet (count: () => number, begin = this.#init.clock.now(), getsBefore = this.#init.gets()): Promise<void> {
+    const { clock, waiting, gets } = this.#init
+    // a long batch begins MAX_BATCH_KEYS keys in each round, of which few may be missing
+    const mayBeCut = (): boolean => waiting() !== 0 || count() >= FEW_KEYS || gets() - getsBefore >= MAX_BATCH_KEYS
     const isLate = (rounds: number): boolean => clock.now() >= begin + (rounds < MOST_ROUNDS && mayBeCut() ? LONGEST_GATHERING : MOST_GATHERING)
     for (let quiet = 0, rounds = 0; quiet < this.#patience && !isLate(rounds); rounds++) {
       const before = count()

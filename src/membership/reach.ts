@@ -86,7 +86,7 @@ export class Reach {
     const members = others().filter(other => other !== id && other !== known).map(other => ({ other, place: random() })).sort((a, b) => a.place - b.place).map(({ other }) => other)
     if (known !== undefined && others().includes(known)) members.unshift(known)
     const isFirst = known === undefined ? FIRST_ASKED : 1
-    let hearsay: Hearsay = 'silent'
+    let hearsay: Hearsay = this.knowsOnlyByNews(id) ? 'unknown' : 'silent'
     const answered: string[] = []
     const refused: string[] = []
     for (const some of [members.slice(0, isFirst), members.slice(isFirst)]) {
@@ -99,7 +99,7 @@ export class Reach {
         if (said === 'unknown') hearsay = said
       }
     }
-    return hearsay === 'silent' && (this.knowsOnlyByNews(id) || await this.mayBeThere(refused, answered)) ? 'unknown' : hearsay
+    return hearsay === 'silent' && await this.mayBeThere(refused, answered) ? 'unknown' : hearsay
   }
 
   /**

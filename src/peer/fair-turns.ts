@@ -82,7 +82,7 @@ export class FairTurns {
     return streams
   }
 
-  /** Runs `work` in a peer's turn. `work` must check {@link isOver} after each frame. */
+  /** Runs `work` in a peer's turn. `work` must check {@link isOver} after each frame. @param hasWaited - the peer has stood in the queue for this turn */
   take (share: Share, work: () => void, hasWaited = false): void {
     this.#beginTurn(share, hasWaited)
     try {
@@ -136,7 +136,7 @@ export class FairTurns {
     }
     this.#isAlone = now - this.#othersAt >= ALONE_AFTER
     this.#begin = now
-    // a peer that has to wait saves nothing
+    // time in the queue is not saved up
     if (!hasWaited && now > share.turnAt) share.saved = Math.min(MOST_SAVED, share.saved + (now - share.turnAt) * SAVED_PART)
     share.turnAt = now
     this.#end = now + this.#allowed + share.saved - share.used

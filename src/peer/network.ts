@@ -274,6 +274,8 @@ export class Peer implements Other {
   /** The streams on which the peer asks this node, the oldest first. */
   readonly #responders = new Set<Responder>()
   #account: Account | undefined
+  /** Calls of {@link touch} that wait for an answer. */
+  #touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
   #heardAt = -Infinity
   /** When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on being told of removals. */
@@ -372,10 +374,16 @@ export class Peer implements Other {
   async touch (): Promise<Lease | 'dead' | 'lost'> {
     const known = this.lease ?? (this.isGone ? 'dead' : this.isSilent ? 'lost' : undefined)
     if (known !== undefined) return known
+    this.#touches++
     const err = await this.#ping()
     // a stream breaks when a process dies, and only a new one finds that nobody is there
     if (err instanceof ConnectionLostError && !this.isGone) await this.#ping()
+    this.#touches--
     return this.lease ?? (this.isGone ? 'dead' : 'lost')
+  }
+
+  get isSought (): boolean {
+    return this.#touches > 0
   }
 
   /** @returns why the peer did not answer; undefined = it did */

@@ -53,6 +53,8 @@ export interface Other {
    * be reached nor is it dead for certain, so it might remove the value without our knowing.
    */
   touch (): Promise<Lease | 'dead' | 'lost'>
+  /** A call of {@link touch} waits for the peer's answer. */
+  readonly isSought?: boolean
   /** Notes that the peer is said to be well: it may be asked again, whatever failed before. */
   reached (): void
   /**

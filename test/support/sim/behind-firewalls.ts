@@ -19,3 +19,21 @@ export async function oldBehindFirewalls (): Promise<number> {
   await story.done(owner.group.removeMany(keys))
   return keys.filter(key => holder.group.peek(key)?.version === 0).length
 }
+
+/** A newcomer hears of an owner before it has met any member, and a firewall refuses between the two. @returns values that the owner still answers with though their removal has resolved */
+export async function oldBesideNewcomer (): Promise<number> {
+  const story = new CalmCluster(1)
+  const [owner, between, newcomer] = story.nodes
+  story.start(owner, between)
+  await story.run(SETTLED)
+  await story.done(owner.group.getMany(KEYS))
+  owner.network.separate(owner.id, newcomer.id, 'refuses')
+  newcomer.start([])
+  newcomer.membership.hear(owner.id, owner.membership.self)
+  const keys = KEYS.filter(key => newcomer.core.view.owner(key) === owner.id)
+  for (const key of keys) story.origin.update(key)
+  const old = newcomer.group.removeMany(keys).then(() => keys.filter(key => owner.group.peek(key)?.version === 0).length)
+  await story.run(500)
+  await story.done(newcomer.transport.tryConnect(between.id))
+  return story.done(old)
+}

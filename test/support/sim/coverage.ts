@@ -51,13 +51,14 @@ export class Coverage {
     // a firewall refuses, and nobody else reaches it: it is on another side, and held dead before it is off the ring
     const isBeyond = (viewer: SimNode, process: SimNode): boolean => process !== viewer && viewer.core.network.peer(process.id).isGone && this.#network.wasCut(viewer, process, calledAt)
     const owner = this.ownerOf(keys[index] as string, node)
-    // the owner has found that out, after asking the remover, which is cut off from it as well and need not try again
-    const isBeyondOwner = (viewer: SimNode, process: SimNode): boolean => owner !== undefined && isBeyond(owner, process) && this.#network.wasCut(viewer, process, calledAt)
+    const wasAsked = owner !== undefined && owner === owners[index] && !wasLost(node, owner) && !isBeyond(node, owner)
+    // the owner has found that out, after asking the remover, which a firewall still keeps from it as well
+    const isBeyondOwner = (viewer: SimNode, process: SimNode): boolean => wasAsked && isBeyond(owner, process) && this.#network.isApart(viewer.id, process.id) && viewer.transport.connectionTo(process.id) === undefined
     const add = (viewer: SimNode, before: Set<SimNode> | undefined): void => {
       for (const process of this.view(viewer)) if (before?.has(process) === true && !wasLost(viewer, process) && !isBeyond(viewer, process) && !isBeyondOwner(viewer, process)) covered.add(process)
     }
     add(node, held[0])
-    if (owner !== undefined && owner === owners[index] && !wasLost(node, owner) && !isBeyond(node, owner)) add(owner, held[index + 1])
+    if (wasAsked) add(owner, held[index + 1])
     for (const process of this.#frozenMeanwhile(change, covered)) covered.add(process)
     return covered
   }

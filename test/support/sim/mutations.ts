@@ -24,7 +24,7 @@ import { Relay } from '../../../src/peer/relay.js'
 import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
-import { oldBehindFirewalls } from './behind-firewalls.js'
+import { oldBehindFirewalls, oldBesideNewcomer } from './behind-firewalls.js'
 import { oldAtHeir } from './heir-apart.js'
 import { oldFromLastToHear } from './last-to-hear.js'
 import { oldAfterLateClear } from './late-clear.js'
@@ -250,6 +250,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   { name: 'a host that refuses is taken for dead though others hear it', kind: 'firewalls', apply: believesFirewalls },
   { name: 'who does not say whether it hears a member counts as one that does not', story: oldBehindFirewalls, apply: takesSilenceForNo },
+  { name: 'a newcomer that has met nobody takes a refusal for a death', story: oldBesideNewcomer, apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false) },
   // one run in two thousand: firewalls between three pairs of four members
   { name: 'members that refuse as well are not asked about', kind: 'firewalls', from: 7_002_900, apply: () => patch(Reach, 'mayBeThere', () => async () => false) },
   { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', from: 440, apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },

@@ -89,7 +89,7 @@ function ownerAt (owner: (key: string) => string | undefined): NewRing['ownerAt'
 
 /** A ring on which this member is `self`. */
 export function ring (owner: (key: string) => string | undefined, lease: (id: string) => Lease | undefined = () => undefined): NewRing {
-  return { self: 'self', members: ['self', 'other', 'third'], ownerAt: ownerAt(owner), heirs: new Map(), lease, hasLeft: () => false, isTold: () => undefined }
+  return { self: 'self', members: ['self', 'other', 'third'], ownerAt: ownerAt(owner), heirs: new Map(), lease, isSought: () => false, hasLeft: () => false, isTold: () => undefined }
 }
 
 export function cost (key: string, size: number): number {

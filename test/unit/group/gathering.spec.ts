@@ -6,13 +6,13 @@ import { groupSettings } from '../../../src/group/settings.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 
 /** Keys that are wanted, by the round of the event loop. @param waiting - streams whose requests wait for a turn @returns the keys of each call */
-async function calls (wanted: string[][], { waiting = 0, isAlone = false, askedFirst = [] as string[] } = {}): Promise<string[][]> {
+async function calls (wanted: string[][], { waiting = 0, isAlone = false, msPerRound = 0, gets = (): number => 0, askedFirst = [] as string[] } = {}): Promise<string[][]> {
   const calls: string[][] = []
   const tasks: Array<() => void> = []
   const clock = Object.assign(new FakeClock(), { nextRound: (task: () => void) => { tasks.push(task) } })
   const settings = groupSettings<string>({ loadMany: keys => { calls.push([...keys]); return keys } })
   const loader = new LocalLoader<string>({
-    cluster: '', group: 'keys', settings, encoder: new Encoder('keys', settings), clock, random: () => 0, isOwner: () => true, waiting: () => isAlone ? undefined : waiting, previous: () => undefined, gets: () => 0
+    cluster: '', group: 'keys', settings, encoder: new Encoder('keys', settings), clock, random: () => 0, isOwner: () => true, waiting: () => isAlone ? undefined : waiting, previous: () => undefined, gets
   })
   const loads: Array<Promise<unknown>> = []
   const answers: Array<() => void> = []
@@ -25,6 +25,7 @@ async function calls (wanted: string[][], { waiting = 0, isAlone = false, askedF
     for (const key of wanted[round] ?? []) loads.push(want(key))
     if (round >= wanted.length) for (const answer of answers.splice(0)) answer()
     await settled()
+    clock.jump(msPerRound)
     for (const task of tasks.splice(0)) task()
     await settled()
   }
@@ -36,6 +37,15 @@ describe('keys for one call of a loader', () => {
   it('are gathered while others come, a round of the event loop apart', async () => {
     expect(await calls([['a', 'b'], ['c'], [], ['d']])).to.deep.equal([['a', 'b', 'c', 'd']])
     expect(await calls([['a'], [], [], [], [], ['late']])).to.deep.equal([['a'], ['late']])
+  })
+
+  it('wait for no further round in a busy process, unless the rest of a list may be unread', async () => {
+    expect(await calls([['a', 'b'], ['c']], { msPerRound: 6 })).to.deep.equal([['a', 'b'], ['c']])
+    expect(await calls([['a', 'b'], ['c']], { msPerRound: 6, waiting: 1 })).to.deep.equal([['a', 'b', 'c']])
+    let gets = 0
+    expect(await calls([['a'], ['b']], { msPerRound: 6, gets: () => gets += 5_000 }), 'the few misses of a long batch').to.deep.equal([['a', 'b']])
+    const long = Array.from({ length: 100 }, (_, i) => `k${i}`)
+    expect(await calls([long, ['c']], { msPerRound: 6 })).to.deep.equal([[...long, 'c']])
   })
 
   it('share its time, so that the values of a long list are not kept as if each had been slow to load', async () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { ALONE_AFTER, FairTurns, LONGEST_TURN, Share, TURN, TURN_ALONE, TURN_PART } from '../../../src/peer/fair-turns.js'
+import { ALONE_AFTER, FairTurns, LOAD_CHARGE, LONGEST_TURN, MOST_SAVED, SAVED_PART, Share, TURN, TURN_ALONE, TURN_PART } from '../../../src/peer/fair-turns.js'
 import { FakeClock } from '../../support/fake-clock.js'
 
 /** Milliseconds that a frame takes. */
@@ -163,6 +163,25 @@ describe('turns', () => {
     isShared()
     table.sends('other', other, 1_000, TURN / 2)
     expect(table.count('other')).to.be.within(1, 2)
+  })
+
+  it('are long enough for a list of a peer that has asked for little lately', () => {
+    table.sends('other', other, 1)
+    table.clock.jump(MOST_SAVED / SAVED_PART)
+    isShared()
+    table.sends('other', other, 48, LOAD_CHARGE)
+    expect([table.count('other'), table.turns.waiting]).to.deep.equal([49, 0])
+  })
+
+  it('are longer only once, and by little, however long a peer has saved', () => {
+    table.sends('busy', busy, 1)
+    table.clock.jump(3_600_000)
+    isShared()
+    table.sends('busy', busy, 10_000)
+    expect(table.count('busy')).to.be.at.most((TURN + MOST_SAVED) / FRAME + 5)
+    table.rounds(3)
+    isShared()
+    expect(table.count('busy')).to.be.within(1, TURN / FRAME + 4)
   })
 
   it('go on when what is worked on fails: that is its peer\'s affair', () => {
