@@ -2,7 +2,7 @@
 // only the other members can tell one from the other, and relay around the obstacle.
 
 import { within } from '../clock.js'
-import { putLast } from '../limits.js'
+import { LeakyCount, putLast } from '../limits.js'
 import { MAX_MEMBERS } from '../constants.js'
 import type { Clock } from '../clock.js'
 import type { Hearsay, MembershipTransport } from './surroundings.js'
@@ -13,6 +13,11 @@ const FIRST_ASKED = 3
 const MAX_REFUSED = 3
 /** Milliseconds that a member has to say whether it hears another one. */
 const PATIENCE = 600
+/**
+ * How often this node asks the others about one member: in a burst, and per second after that. In between, their last answer stands. Each removal dials a member that refuses
+ * anew, and the others would refuse this node for its many questions.
+ */
+const SEARCHES = { burst: 50, perSecond: 5 }
 
 export interface ReachInit {
   clock: Clock
@@ -32,6 +37,8 @@ export class Reach {
   readonly #ways = new Map<string, string>()
   /** Members that this node has tried to reach, and cannot. */
   readonly #apart = new Set<string>()
+  /** For each member that the others were asked about: how often lately, and their answer if the last search found no way. At most MAX_MEMBERS. */
+  readonly #searches = new Map<string, { readonly count: LeakyCount, last: Hearsay | undefined }>()
 
   constructor (init: ReachInit) {
     this.#init = init
@@ -44,6 +51,7 @@ export class Reach {
 
   /** Remembers `via` as the relay to a member, unless that member is connected. A relay works in both directions. */
   lead (id: string, via: string): void {
+    this.#searches.delete(id)
     if (!this.#init.transport.isConnected(id)) putLast(this.#ways, id, via, MAX_MEMBERS)
   }
 
@@ -51,11 +59,13 @@ export class Reach {
   forget (id: string): void {
     this.#ways.delete(id)
     this.#apart.delete(id)
+    this.#searches.delete(id)
   }
 
   clear (): void {
     this.#ways.clear()
     this.#apart.clear()
+    this.#searches.clear()
   }
 
   /** Asks the others about a member that this node could not connect to, refused or not. @returns whether they hear it */
@@ -79,8 +89,19 @@ export class Reach {
     onApart?.(id, via)
   }
 
-  /** Yields the members that hear `id`, as their answers arrive. Returns what the remaining members said. */
+  /** Yields the members that hear `id`, as their answers arrive. Returns 'silent' if all say that they do not. */
   async * hearers (id: string): AsyncGenerator<string, Hearsay> {
+    const now = this.#init.clock.now()
+    const searches = this.#searches.get(id) ?? { count: new LeakyCount(SEARCHES.perSecond), last: undefined }
+    putLast(this.#searches, id, searches, MAX_MEMBERS)
+    if (searches.last !== undefined && searches.count.left(now) > SEARCHES.burst - 1) return searches.last
+    searches.count.add(1, now, SEARCHES.burst)
+    searches.last = undefined
+    searches.last = yield * this.#search(id)
+    return searches.last
+  }
+
+  async * #search (id: string): AsyncGenerator<string, Hearsay> {
     const { others, random, transport } = this.#init
     const known = this.#ways.get(id)
     const members = others().filter(other => other !== id && other !== known).map(other => ({ other, place: random() })).sort((a, b) => a.place - b.place).map(({ other }) => other)
@@ -96,7 +117,7 @@ export class Reach {
         if (said === 'heard') yield via
         else if (said === 'refused') refused.push(via)
         else answered.push(via)
-        if (said === 'unknown') hearsay = said
+        if (said === 'unknown' || said === 'heard') hearsay = 'unknown'
       }
     }
     return hearsay === 'silent' && await this.mayBeThere(refused, answered) ? 'unknown' : hearsay

@@ -42,8 +42,8 @@ describe('keys for one call of a loader', () => {
   it('wait for no further round in a busy process, unless the rest of a list may be unread', async () => {
     expect(await calls([['a', 'b'], ['c']], { msPerRound: 6 })).to.deep.equal([['a', 'b'], ['c']])
     expect(await calls([['a', 'b'], ['c']], { msPerRound: 6, waiting: 1 })).to.deep.equal([['a', 'b', 'c']])
-    let gets = 0
-    expect(await calls([['a'], ['b']], { msPerRound: 6, gets: () => gets += 5_000 }), 'the few misses of a long batch').to.deep.equal([['a', 'b']])
+    let round = 0
+    expect(await calls([['a'], ['b']], { msPerRound: 6, gets: () => 5_000 * ++round }), 'the few misses of a long batch').to.deep.equal([['a', 'b']])
     const long = Array.from({ length: 100 }, (_, i) => `k${i}`)
     expect(await calls([long, ['c']], { msPerRound: 6 })).to.deep.equal([[...long, 'c']])
   })
