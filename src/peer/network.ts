@@ -273,6 +273,8 @@ export class Peer implements Other {
   readonly #link: Link
   /** The streams on which the peer asks this node, the oldest first. */
   readonly #responders = new Set<Responder>()
+  /** Those that come through another member. */
+  readonly #relayed = new WeakSet<Responder>()
   #account: Account | undefined
   /** Calls of {@link touch} that wait for an answer. */
   #touches = 0
@@ -631,9 +633,13 @@ export class Peer implements Other {
     })
     this.#responders.add(responder)
     onStream(this)
+    if (via !== undefined) this.#relayed.add(responder)
+    if (this.#responders.size <= MAX_PEER_STREAMS) return
     // the oldest stream is the likeliest to be on a connection that has died unnoticed
     const [oldest] = this.#responders
-    if (this.#responders.size > MAX_PEER_STREAMS) oldest?.close(new ProtocolViolationError(`more than ${MAX_PEER_STREAMS} streams for requests`))
+    // the peer may have ended a relayed stream long ago: on another way, its next streams overtake that news
+    const Reason = [...this.#responders].some(each => this.#relayed.has(each)) ? ConnectionLostError : ProtocolViolationError
+    oldest?.close(new Reason(`more than ${MAX_PEER_STREAMS} streams for requests`))
   }
 
   /** Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it, and counts on being told of removals. */
