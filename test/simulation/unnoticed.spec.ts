@@ -40,6 +40,17 @@ describe('beside a new owner that has not answered yet', () => {
     expect(served()).to.deep.equal([0, 0])
   })
 
+  it('a member that was alone does not answer with what it loaded then', async () => {
+    const cluster = new CalmCluster(1)
+    const [alone, other] = cluster.nodes
+    for (const node of [alone, other]) node.start([])
+    await cluster.done(alone.group.getMany(KEYS))
+    other.freeze()
+    alone.membership.hear(other.id, other.membership.self)
+    await cluster.run(1)
+    expect(new Set(KEYS.filter(key => alone.core.view.owner(key) === other.id).map(key => alone.group.peek(key)))).to.deep.equal(new Set([undefined]))
+  })
+
   it('they answer with nothing whose removal has resolved', async () => {
     const { cluster, moved, served } = await start()
     await cluster.done(cluster.nodes[0].group.removeMany(moved))
