@@ -51,7 +51,7 @@ export interface Fates {
   /** The fate that all values under a lease share; undefined = it depends on each key's place on the ring. */
   ofAll (lease: Lease | undefined): Fate | undefined
   /** Who owns the keys at a place of the ring now. */
-  ownerAt (place: number): string | undefined
+  readonly ownerAt: (place: number) => string | undefined
   /** The fate of the values under `lease` whose keys `owner` owns now. */
   of (owner: string | undefined, lease: Lease | undefined): Fate
 }
@@ -259,7 +259,7 @@ export class EntryStore<V> implements Home {
       if (ofAll === stays) return []
       const slots = this.#slotsUnder(lease, room)
       if (ofAll !== undefined) return { lease, fate: ofAll, slots: slots.slice() }
-      return Array.from(slotsByOwner(slots, this.#slots.place, fates), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
+      return Array.from(slotsByOwner(slots, this.#slots.place, fates.ownerAt), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
     })
   }
 
@@ -596,11 +596,12 @@ export class EntryStore<V> implements Home {
   }
 
   /** Yields the entries that are fresh now, most recently used first, and skips those deleted meanwhile. @param areGuests - false = only this member's own, true = only others' @param heir - skips entries that this member has received, unless a third member owns them */
-  * byUse (now: number, areGuests?: boolean, heir?: string): Generator<{ key: string, cost: number, freshUntil: number }> {
+  * byUse (now: number, areGuests?: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
+    if (areGuests === true && this.#guests === 0) return
     const { slots, serials } = this.#freshByUse(now, areGuests, heir)
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i] as number
-      if (this.serialOf(slot) === serials[i]) yield { key: this.#index.key(slot), cost: this.#slots.cost[slot] as number, freshUntil: this.#slots.freshUntil[slot] as number }
+      if (this.serialOf(slot) === serials[i]) yield { key: this.#index.key(slot), bytes: this.#slots.cost[slot] as number }
     }
   }
 
@@ -736,23 +737,24 @@ export class EntryStore<V> implements Home {
 }
 
 /** Groups slots by the owner of their keys. It counts them first: growing arrays would take as long as all the rest. */
-function slotsByOwner (slots: Int32Array, places: Uint32Array, fates: Pick<Fates, 'ownerAt'>): Map<string | undefined, Int32Array> {
+function slotsByOwner (slots: Int32Array, places: Uint32Array, ownerAt: Fates['ownerAt']): Map<string | undefined, Int32Array> {
   const numbers = new Map<string | undefined, number>()
   const counts: number[] = []
-  const numberAt = new Uint16Array(slots.length)
-  for (let i = 0; i < slots.length; i++) {
-    const owner = fates.ownerAt(places[slots[i] as number] as number)
+  // no `for` loops: V8 would optimise this function in the first one, and discard that code at the second
+  const numberAt = slots.map(slot => {
+    const owner = ownerAt(places[slot] as number)
     let number = numbers.get(owner)
     if (number === undefined) numbers.set(owner, number = counts.push(0) - 1)
-    numberAt[i] = number
     counts[number] = counts[number] as number + 1
-  }
+    return number
+  })
   const lots = counts.map(count => new Int32Array(count))
-  for (let i = slots.length - 1; i >= 0; i--) {
-    const number = numberAt[i] as number
+  numberAt.forEach((number, i) => {
     const lot = lots[number] as Int32Array
-    lot[counts[number] = counts[number] as number - 1] = slots[i] as number
-  }
+    const left = counts[number] as number
+    lot[lot.length - left] = slots[i] as number
+    counts[number] = left - 1
+  })
   return new Map(Array.from(numbers, ([owner, number]) => [owner, lots[number] as Int32Array]))
 }
 
@@ -778,12 +780,12 @@ const SAME_USE = 0.1
 /** The fields of all entries, by slot; `T` is the object that readers get. */
 export class Slots<T> {
   // columns on the heap, each only as long as needed for the slots that were given a value; see put()
-  readonly tags: Array<readonly string[] | undefined> = []
-  readonly lease: Array<Lease | undefined> = []
+  readonly tags: Array<readonly string[] | undefined> = heapColumn()
+  readonly lease: Array<Lease | undefined> = heapColumn()
   /** The entry that readers share. */
-  readonly reader: Array<T | undefined> = []
+  readonly reader: Array<T | undefined> = heapColumn()
   /** The bytes of values that are not in the arena. */
-  readonly buffer: Array<Uint8Array | undefined> = []
+  readonly buffer: Array<Uint8Array | undefined> = heapColumn()
   /** Where the value lies in the arena, or {@link NOWHERE}. */
   address = new Uint32Array(FIRST_SLOTS)
   length = new Int32Array(FIRST_SLOTS)
@@ -938,6 +940,13 @@ export class Slots<T> {
     // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict others and rarely save a decoding
     if (this.#droppedAt > before) this.reads[slot] = 0
   }
+}
+
+/** An empty array for objects. V8 takes `[]` for an array of integers, and discards the optimised code of its readers when the first object comes, as at a change of the ring. */
+function heapColumn<A> (): Array<A | undefined> {
+  const column = [undefined]
+  column.pop()
+  return column
 }
 
 /** Writes to a column that is empty in most stores: main normally has no leases, and many groups have no tags. */

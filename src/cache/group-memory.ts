@@ -449,10 +449,8 @@ export class GroupMemory<V> implements Tenant {
   }
 
   /** Keys of fresh values, most recently used first; `bytes` is the entry's whole cost. @param isMoved - list values that wait for new owners, otherwise this member's own @param heir - see {@link estate}: skips values that the heir has received and now owns */
-  * keys (isMoved: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
-    if (isMoved && this.#main.guests === 0) return
-    const now = this.#clock.now()
-    for (const { key, cost } of this.#main.byUse(now, isMoved, heir)) yield { key, bytes: cost }
+  keys (isMoved: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
+    return this.#main.byUse(this.#clock.now(), isMoved, heir)
   }
 
   /** This member's own fresh values, for the heir that will take its place on the ring. */
@@ -472,7 +470,7 @@ export class GroupMemory<V> implements Tenant {
 
   /** Keys of all fresh values in main, most recently used first. */
   * left (): Generator<{ key: string }> {
-    for (const { key, freshUntil } of this.#main.byUse(this.#clock.now())) if (freshUntil > this.#clock.now()) yield { key }
+    for (const { key } of this.#main.byUse(this.#clock.now())) if (this.#clock.now() < (this.#main.look(key)?.freshUntil ?? -Infinity)) yield { key }
   }
 
   /** Number of values that wait for their new owners; some may be stale by now. */
@@ -577,7 +575,7 @@ export class GroupMemory<V> implements Tenant {
       return fate
     }
     this.#fates = fates
-    const byPlace: Fates = { ofAll: () => undefined, ownerAt: place => ring.ownerAt(place), of: fateOf }
+    const byPlace: Fates = { ofAll: () => undefined, ownerAt: ring.ownerAt, of: fateOf }
     // hot copies come only from a key's owner, and only the ring makes a value this member's own: so in hot and main the lease tells the former owner
     const byOwner: Fates = {
       ...byPlace,

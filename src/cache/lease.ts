@@ -206,7 +206,7 @@ export interface NewRing {
   /** Peer ids. */
   readonly members: readonly string[]
   /** @param place - a position on the ring: the hash32 of a key */
-  ownerAt (place: number): string | undefined
+  readonly ownerAt: (place: number) => string | undefined
   /** Maps a member to the one member that now owns all keys it has owned since the last reassignment. Missing = its keys may have gone to several. */
   readonly heirs: ReadonlyMap<string, string>
   /** This member's present lease from another member, if any. */

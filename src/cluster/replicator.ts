@@ -19,7 +19,7 @@ import type { Rings, View } from './view.js'
 
 export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
-  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
+  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'owner' | 'placement' | 'rings'>
   onProgress: (progress: HandOverProgress) => void
 }
 
@@ -32,6 +32,8 @@ export interface HandOverLimits {
 
 /** Keys that are looked at in one go. */
 const KEYS_PER_LOOK = 512
+/** Milliseconds between two checks whether a hand-over that pauses needs further keys. */
+const REST = 10
 /** If the ring changes more often than this before a sweep ends, all second copies are sent again. */
 const MOST_RINGS = 16
 /** This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a frame, and they are still in the processor's cache. */
@@ -175,17 +177,22 @@ export class Replicator {
     if (isStopping) return
     const handOver = this.#handOver = new HandOver('ring change')
     // once the ring is quiet
-    this.#handOverTimer = clock.setTimeout(() => { void this.#bring(handOver, PAUSES, TAKE_OVER_WINDOW) }, HAND_OVER_DELAY)
+    this.#handOverTimer = clock.setTimeout(() => { void this.#bring(handOver, [0, ...PAUSES], TAKE_OVER_WINDOW) }, HAND_OVER_DELAY)
   }
 
   /** The member that a value of this node should be sent to. @param isMoved - true = the value waits for its new owner; false = this node owns it */
   #recipientOf (group: string, key: string, isMoved: boolean): Recipient | undefined {
     const { self, view, clock } = this.#init
-    const [owner, second] = view.placement(key, isMoved ? 1 : 2, group)
-    const id = isMoved ? owner : owner === self ? this.#heir ?? second : undefined
+    const id = isMoved ? view.owner(key, group) : this.#holderOf(group, key)
     if (!this.#isOpen || id === undefined || id === self) return undefined
     if (!isMoved) this.#checkTimer ??= clock.setTimeout(this.#check, COPY_CHECK)
     return this.#recipient(id)
+  }
+
+  /** The member that should have the second copy of a value, if this node owns it. */
+  #holderOf (group: string, key: string): string | undefined {
+    const [owner, second] = this.#init.view.placement(key, 2, group)
+    return owner === this.#init.self ? this.#heir ?? second : undefined
   }
 
   #recipient (id: string): Recipient {
@@ -205,14 +212,15 @@ export class Replicator {
     for (const recipient of this.#recipients.values()) if (recipient.waiting > 0) void recipient.send()
   }
 
-  /** Calls `look` for each value, in batches, and sends what it has queued after each batch. @returns false = `isOver` ended it early */
-  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean): Promise<boolean> {
+  /** Calls `look` for each value, in batches, and sends what it has queued after each batch. @param canRest - the next batch is not needed yet @returns false = `isOver` ended it early */
+  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, canRest = () => false): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
     for (const value of values) {
       look(value)
       if (++looked % KEYS_PER_LOOK !== 0) continue
       this.#sendAll()
+      while (!isOver() && canRest()) await pause(clock, REST)
       do await pause(clock, 1)
       while (!isOver() && [...this.#recipients.values()].some(({ waiting, isSilent }) => waiting > MAX_WAITING && !isSilent))
       if (isOver()) return false
@@ -317,10 +325,13 @@ export class Replicator {
     await Promise.resolve()
     this.#endHandOver()
     this.#handOver = handOver
-    const hasMuch = this.#sum(({ memory }) => memory.moved) > MOST_GENTLY.values || this.#sum(({ memory }) => memory.bytes) > MOST_GENTLY.bytes
+    const moved = this.#sum(({ memory }) => memory.moved)
+    const hasMuch = moved > MOST_GENTLY.values || this.#sum(({ memory }) => memory.bytes) > MOST_GENTLY.bytes
     const gentleFor = hasMuch ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
     handOver.gentle = { until: this.#init.clock.now() + gentleFor, served: this.#served }
-    await this.#bring(handOver, HURRIED_PAUSES, timeout)
+    // the others are sorting their values by the new ring. Meanwhile this node sees whether they still ask it
+    const delay = moved > KEYS_PER_LOOK && this.#served > 0 ? Math.min(HAND_OVER_DELAY, gentleFor) : 0
+    await this.#bring(handOver, [delay, ...HURRIED_PAUSES], timeout)
   }
 
   #sum (of: (group: GroupServer) => number): number {
@@ -403,13 +414,14 @@ export class Replicator {
     for (const recipient of this.#recipients.values()) recipient.stopGiving()
   }
 
+  /** @param pauses - milliseconds before each try */
   async #bring (handOver: HandOver, pauses: readonly number[], timeout: number): Promise<void> {
     const { clock, onProgress } = this.#init
     const { controller, controller: { signal } } = handOver
     const deadline = clock.setTimeout(() => { controller.abort() }, timeout)
     const over = new Promise<void>(resolve => { signal.addEventListener('abort', () => { resolve() }, { once: true }) })
     // the heir of this member may have everything
-    const turns = this.#due(handOver).next().done === true ? [] : [0, ...pauses]
+    const turns = this.#due(handOver).next().done === true ? [] : pauses
     for (let turn = 0; turn < turns.length; turn++) {
       const ms = turns[turn] as number
       handOver.isPausing = ms > LATE
@@ -431,19 +443,21 @@ export class Replicator {
 
   async #bringOnce (handOver: HandOver): Promise<void> {
     const { signal } = handOver.controller
-    const owners = new Set<string>()
+    const owners = new Set<Recipient>()
+    // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless
+    const canRest = (): boolean => this.#pace() > 0 && owners.size > 0 && [...owners].every(({ waiting, isSilent }) => waiting > 0 && !isSilent)
     handOver.left = handOver.open = 0
     if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#sum(({ memory }) => memory.moved))
     await this.#goThrough(this.#due(handOver), ({ group, key }) => {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return
       to.add(group, key, true)
-      if (!owners.has(to.id)) void this.#keepInTouch(to.id)
-      owners.add(to.id)
+      if (!owners.has(to)) void this.#keepInTouch(to.id)
+      owners.add(to)
       handOver.open++
       // a value that is sent again counts once, and one that was removed meanwhile still counts as offered
       handOver.offered = Math.max(handOver.offered, handOver.taken + handOver.left + handOver.open)
-    }, () => signal.aborted)
+    }, () => signal.aborted, canRest)
     if (handOver.open > 0) await new Promise<void>(resolve => { handOver.onAnswered = resolve })
   }
 
@@ -506,15 +520,11 @@ function pauseUnless (clock: Clock, ms: number, over: Promise<void>): Promise<vo
 
 /** Yields one value of each group in turn, the most recently used first. */
 function * inTurns (groups: ReadonlyMap<string, GroupServer>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
-  let sources = [...groups].map(([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
-  while (sources.length > 0) {
-    const left: typeof sources = []
-    for (const source of sources) {
-      const next = source.keys.next()
-      if (next.done === true) continue
-      yield { group: source.group, ...next.value }
-      left.push(source)
-    }
-    sources = left
+  const sources = Array.from(groups, ([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
+  for (let source = sources.shift(); source !== undefined; source = sources.shift()) {
+    const { done, value } = source.keys.next()
+    if (done === true) continue
+    sources.push(source)
+    yield { group: source.group, key: value.key, bytes: value.bytes }
   }
 }

@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { CONTACT_EXPECTED } from '../../src/cache/lease.js'
 import { GENTLE_FOR } from '../../src/cluster/replicator.js'
+import { HAND_OVER_DELAY } from '../../src/constants.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 
 describe('beside a new owner that has not answered yet', () => {
@@ -86,5 +87,35 @@ describe('a member that stops', () => {
 
   it('does not pause if it has many values', async () => {
     expect(await stop(22_000, true)).to.be.below(GENTLE_FOR / 2)
+  })
+
+  it('lets those who have asked it sort their values before it sends any', async () => {
+    const cluster = new CalmCluster(1, { hot: false })
+    const [going, other] = cluster.nodes
+    cluster.start(going, other)
+    await cluster.run(SETTLED)
+    const keys = Array.from({ length: 2_000 }, (_, i) => `k${i}`).filter(key => going.core.view.owner(key) === going.id)
+    await cluster.done(other.group.getMany(keys))
+    const leaving = going.leave()
+    await cluster.run(HAND_OVER_DELAY)
+    expect(other.group.stats().items).to.equal(0)
+    await cluster.done(leaving)
+    expect(other.group.stats().items).to.equal(keys.length)
+  })
+})
+
+describe('a member that is joined by another', () => {
+  it('looks at the moved keys as their turn comes, and brings all values', async () => {
+    const cluster = new CalmCluster(1, { hot: false })
+    const [first, newcomer] = cluster.nodes
+    cluster.start(first)
+    await cluster.run(SETTLED)
+    const keys = Array.from({ length: 8_000 }, (_, i) => `k${i}`)
+    await cluster.done(first.group.getMany(keys))
+    cluster.start(newcomer)
+    await cluster.run(30_000)
+    const moved = keys.filter(key => first.core.view.owner(key) === newcomer.id).length
+    expect(newcomer.group.stats().items).to.equal(moved)
+    expect(first.mostQueued).to.be.below(moved / 3)
   })
 })

@@ -93,6 +93,8 @@ export class SimNode implements Host {
   readonly #crashed = Promise.withResolvers<void>()
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
+  /** The most values that a hand-over had offered and that were not taken yet. */
+  mostQueued = 0
 
   constructor ({ network, id, name, origin, options, makers = 'load', isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
     this.network = network
@@ -123,7 +125,10 @@ export class SimNode implements Host {
       makeOffers: (other, offers, onTaken, signal) => this.transport.offer(other, offers, onTaken, signal),
       strangers: () => this.membership.strangers,
       onNameChecked: () => {},
-      onHandOver: ({ reason, offered, taken, isDone }) => { if (isDone) trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`) },
+      onHandOver: ({ reason, offered, taken, isDone }) => {
+        this.mostQueued = Math.max(this.mostQueued, offered - taken)
+        if (isDone) trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`)
+      },
       network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.2.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }
     })
     this.membership = new Membership({
