@@ -105,9 +105,12 @@ export class Recipient {
   }
 
   get waiting (): number {
-    let sum = this.#awaited.length + this.#estates.length
-    for (const lots of [this.#gifts, this.#copies]) for (const keys of lots.values()) sum += keys.size
-    return sum
+    return this.#awaited.length + this.#estates.length + countOf(this.#copies) + this.gifts
+  }
+
+  /** How many of the waiting values the member owns now. They go before second copies. */
+  get gifts (): number {
+    return countOf(this.#gifts)
   }
 
   /** @param isOwner - the member owns the key, else it is to have the second copy */
@@ -370,4 +373,10 @@ function chunks (keys: Iterable<string>): string[][] {
     found.at(-1)?.push(key)
   }
   return found
+}
+
+function countOf (lots: ReadonlyMap<string, ReadonlySet<string>>): number {
+  let sum = 0
+  for (const keys of lots.values()) sum += keys.size
+  return sum
 }

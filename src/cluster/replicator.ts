@@ -19,7 +19,7 @@ import type { Rings, View } from './view.js'
 
 export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
-  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'owner' | 'placement' | 'rings'>
+  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
   onProgress: (progress: HandOverProgress) => void
 }
 
@@ -32,8 +32,8 @@ export interface HandOverLimits {
 
 /** Keys that are looked at in one go. */
 const KEYS_PER_LOOK = 512
-/** Milliseconds between two checks whether a hand-over that pauses needs further keys. */
-const REST = 10
+/** A hand-over that pauses looks at keys this many times as fast as it may send them. So the queues grow, and fill the frames also where there are many groups. */
+const LOOK_AHEAD = 1.5
 /** If the ring changes more often than this before a sweep ends, all second copies are sent again. */
 const MOST_RINGS = 16
 /** This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a frame, and they are still in the processor's cache. */
@@ -46,11 +46,12 @@ const UNHURRIED = 3
 const BROUGHT_WITHIN = TAKE_OVER_WINDOW / 3
 /**
  * Pause per value at a stop, in milliseconds, while other members ask this node for values: at full speed the new owners would keep their callers waiting. The pauses end after GENTLE_FOR,
- * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY needs all its time.
+ * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY, or with a time limit up to TIGHT, needs all its time.
  */
 const GENTLE = 0.3
 export const GENTLE_FOR = 750
 const GENTLE_PART = 0.15
+const TIGHT = 2_000
 const MOST_GENTLY = { values: 20_000, bytes: 32 * 1024 * 1024 }
 /** During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the change. */
 const LATE = 400
@@ -183,7 +184,7 @@ export class Replicator {
   /** The member that a value of this node should be sent to. @param isMoved - true = the value waits for its new owner; false = this node owns it */
   #recipientOf (group: string, key: string, isMoved: boolean): Recipient | undefined {
     const { self, view, clock } = this.#init
-    const id = isMoved ? view.owner(key, group) : this.#holderOf(group, key)
+    const id = isMoved ? view.placement(key, 1, group)[0] : this.#holderOf(group, key)
     if (!this.#isOpen || id === undefined || id === self) return undefined
     if (!isMoved) this.#checkTimer ??= clock.setTimeout(this.#check, COPY_CHECK)
     return this.#recipient(id)
@@ -212,17 +213,21 @@ export class Replicator {
     for (const recipient of this.#recipients.values()) if (recipient.waiting > 0) void recipient.send()
   }
 
-  /** Calls `look` for each value, in batches, and sends what it has queued after each batch. @param canRest - the next batch is not needed yet @returns false = `isOver` ended it early */
-  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, canRest = () => false): Promise<boolean> {
+  /**
+   * Calls `look` for each value, in batches, and sends what it has queued after each batch.
+   *
+   * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause after a batch
+   * @returns false = `isOver` ended it early
+   */
+  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: 'waiting' | 'gifts' = 'waiting', rest = () => pause(this.#init.clock, 1)): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
     for (const value of values) {
       look(value)
       if (++looked % KEYS_PER_LOOK !== 0) continue
       this.#sendAll()
-      while (!isOver() && canRest()) await pause(clock, REST)
-      do await pause(clock, 1)
-      while (!isOver() && [...this.#recipients.values()].some(({ waiting, isSilent }) => waiting > MAX_WAITING && !isSilent))
+      await rest()
+      while (!isOver() && [...this.#recipients.values()].some(to => to[queue] > MAX_WAITING && !to.isSilent)) await pause(clock, 1)
       if (isOver()) return false
     }
     this.#sendAll()
@@ -327,10 +332,10 @@ export class Replicator {
     this.#handOver = handOver
     const moved = this.#sum(({ memory }) => memory.moved)
     const hasMuch = moved > MOST_GENTLY.values || this.#sum(({ memory }) => memory.bytes) > MOST_GENTLY.bytes
-    const gentleFor = hasMuch ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
+    const gentleFor = hasMuch || timeout <= TIGHT ? 0 : Math.min(GENTLE_FOR, GENTLE_PART * timeout)
     handOver.gentle = { until: this.#init.clock.now() + gentleFor, served: this.#served }
     // the others are sorting their values by the new ring. Meanwhile this node sees whether they still ask it
-    const delay = moved > KEYS_PER_LOOK && this.#served > 0 ? Math.min(HAND_OVER_DELAY, gentleFor) : 0
+    const delay = gentleFor > 0 && moved > KEYS_PER_LOOK && this.#served > 0 ? HAND_OVER_DELAY : 0
     await this.#bring(handOver, [delay, ...HURRIED_PAUSES], timeout)
   }
 
@@ -430,7 +435,7 @@ export class Replicator {
       handOver.isPausing = false
       const { taken } = handOver
       // a member that is frozen may take longer to be found silent than there is time
-      await Promise.race([this.#bringOnce(handOver), over])
+      await Promise.race([this.#bringOnce(handOver, over), over])
       // a value that has expired meanwhile was not taken, and nobody misses it
       if (handOver.left + handOver.open === 0 || this.#due(handOver).next().done === true) break
       if (handOver.reason === 'stop' && turn > 0 && handOver.taken > taken) turn--
@@ -441,23 +446,24 @@ export class Replicator {
     if (handOver.offered > 0) onProgress(handOver.progress(true))
   }
 
-  async #bringOnce (handOver: HandOver): Promise<void> {
+  /** @param over - resolves when the hand-over has ended */
+  async #bringOnce (handOver: HandOver, over: Promise<void>): Promise<void> {
     const { signal } = handOver.controller
-    const owners = new Set<Recipient>()
+    const owners = new Set<string>()
     // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless
-    const canRest = (): boolean => this.#pace() > 0 && owners.size > 0 && [...owners].every(({ waiting, isSilent }) => waiting > 0 && !isSilent)
+    const rest = (): Promise<void> => pauseUnless(this.#init.clock, Math.max(1, KEYS_PER_LOOK * this.#pace() / LOOK_AHEAD / Math.max(1, owners.size)), over)
     handOver.left = handOver.open = 0
     if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#sum(({ memory }) => memory.moved))
     await this.#goThrough(this.#due(handOver), ({ group, key }) => {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return
       to.add(group, key, true)
-      if (!owners.has(to)) void this.#keepInTouch(to.id)
-      owners.add(to)
+      if (!owners.has(to.id)) void this.#keepInTouch(to.id)
+      owners.add(to.id)
       handOver.open++
       // a value that is sent again counts once, and one that was removed meanwhile still counts as offered
       handOver.offered = Math.max(handOver.offered, handOver.taken + handOver.left + handOver.open)
-    }, () => signal.aborted, canRest)
+    }, () => signal.aborted, 'gifts', rest)
     if (handOver.open > 0) await new Promise<void>(resolve => { handOver.onAnswered = resolve })
   }
 
@@ -522,9 +528,9 @@ function pauseUnless (clock: Clock, ms: number, over: Promise<void>): Promise<vo
 function * inTurns (groups: ReadonlyMap<string, GroupServer>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
   const sources = Array.from(groups, ([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
   for (let source = sources.shift(); source !== undefined; source = sources.shift()) {
-    const { done, value } = source.keys.next()
-    if (done === true) continue
+    const next = source.keys.next()
+    if (next.done === true) continue
     sources.push(source)
-    yield { group: source.group, key: value.key, bytes: value.bytes }
+    yield { group: source.group, key: next.value.key, bytes: next.value.bytes }
   }
 }

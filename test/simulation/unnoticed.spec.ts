@@ -3,8 +3,13 @@
 import { expect } from 'chai'
 import { CONTACT_EXPECTED } from '../../src/cache/lease.js'
 import { GENTLE_FOR } from '../../src/cluster/replicator.js'
+import { handOver } from '../../src/cluster/ring-core.js'
 import { HAND_OVER_DELAY } from '../../src/constants.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
+import type { GroupHandle } from '../../src/group/group-handle.js'
+import type { SimNode } from '../support/sim/sim-node.js'
+
+const keysUpTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
 
 describe('beside a new owner that has not answered yet', () => {
   /** Two members have all values, and hear of a third one, which is busy with its start. */
@@ -66,7 +71,7 @@ describe('a member that stops', () => {
     const [going, other] = cluster.nodes
     cluster.start(going, other)
     await cluster.run(SETTLED)
-    const keys = Array.from({ length: 2 * values }, (_, i) => `k${i}`).filter(key => going.core.view.owner(key) === going.id)
+    const keys = keysUpTo(2 * values).filter(key => going.core.view.owner(key) === going.id)
     await cluster.done(going.group.getMany(keys))
     const begin = cluster.now
     const leaving = going.leave()
@@ -89,33 +94,59 @@ describe('a member that stops', () => {
     expect(await stop(22_000, true)).to.be.below(GENTLE_FOR / 2)
   })
 
-  it('lets those who have asked it sort their values before it sends any', async () => {
+  /** A member with a thousand values, which the other has asked for, begins to stop. @returns how many the other has when the ring has been quiet for a moment */
+  async function sentAtOnce (timeout: number): Promise<number> {
     const cluster = new CalmCluster(1, { hot: false })
     const [going, other] = cluster.nodes
     cluster.start(going, other)
     await cluster.run(SETTLED)
-    const keys = Array.from({ length: 2_000 }, (_, i) => `k${i}`).filter(key => going.core.view.owner(key) === going.id)
+    const keys = keysUpTo(2_000).filter(key => going.core.view.owner(key) === going.id)
     await cluster.done(other.group.getMany(keys))
-    const leaving = going.leave()
+    const leaving = handOver(going, { timeout, maxBytes: Infinity })
     await cluster.run(HAND_OVER_DELAY)
-    expect(other.group.stats().items).to.equal(0)
+    const { items } = other.group.stats()
     await cluster.done(leaving)
     expect(other.group.stats().items).to.equal(keys.length)
+    return items
+  }
+
+  it('lets those who have asked it sort their values before it sends any', async () => {
+    expect(await sentAtOnce(5_000)).to.equal(0)
+  })
+
+  it('sends at once if it has little time', async () => {
+    expect(await sentAtOnce(1_000)).to.be.above(900)
   })
 })
 
 describe('a member that is joined by another', () => {
-  it('looks at the moved keys as their turn comes, and brings all values', async () => {
-    const cluster = new CalmCluster(1, { hot: false })
+  /** @returns the share of the moved values that the newcomer has after `ms`, and the largest share that was queued */
+  async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 30_000 }): Promise<{ arrived: number, queued: number }> {
+    const cluster = new CalmCluster(1)
     const [first, newcomer] = cluster.nodes
+    const groupsAt = (node: SimNode): Array<GroupHandle<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
+    const [given, taken] = [groupsAt(first), groupsAt(newcomer)]
     cluster.start(first)
     await cluster.run(SETTLED)
-    const keys = Array.from({ length: 8_000 }, (_, i) => `k${i}`)
-    await cluster.done(first.group.getMany(keys))
+    const keys = keysUpTo(values / groups)
+    for (const group of given) await cluster.done(group.getMany(keys))
     cluster.start(newcomer)
-    await cluster.run(30_000)
-    const moved = keys.filter(key => first.core.view.owner(key) === newcomer.id).length
-    expect(newcomer.group.stats().items).to.equal(moved)
-    expect(first.mostQueued).to.be.below(moved / 3)
+    await cluster.run(ms)
+    const moved = groups * keys.filter(key => first.core.view.owner(key) === newcomer.id).length
+    return { arrived: taken.reduce((sum, group) => sum + group.stats().items, 0) / moved, queued: first.mostQueued / moved }
+  }
+
+  it('does not look at all moved keys at once, and brings all values', async () => {
+    const { arrived, queued } = await join({})
+    expect(arrived).to.equal(1)
+    expect(queued).to.be.below(0.5)
+  })
+
+  it('takes no longer with many groups', async () => {
+    expect((await join({ groups: 200, values: 20_000, ms: 27_000 })).arrived).to.equal(1)
+  })
+
+  it('does not let a long queue of second copies hold up the moved values', async () => {
+    expect((await join({ copies: 2, values: 24_000, length: 8_000, ms: 5_000 })).arrived).to.be.above(0.16)
   })
 })

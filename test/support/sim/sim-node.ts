@@ -85,6 +85,8 @@ export class SimNode implements Host {
   contactedAt = -Infinity
   /** When a get of this node last went on elsewhere, since a member did not answer. */
   turnedAwayAt = -Infinity
+  /** The most values that a hand-over had offered and that were not taken yet. */
+  mostQueued = 0
   readonly #groups = new Map<string, GroupServer>()
   /** By key, or '' for all of them. */
   readonly #forgotAt = new Map<string, number>()
@@ -93,8 +95,6 @@ export class SimNode implements Host {
   readonly #crashed = Promise.withResolvers<void>()
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
-  /** The most values that a hand-over had offered and that were not taken yet. */
-  mostQueued = 0
 
   constructor ({ network, id, name, origin, options, makers = 'load', isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
     this.network = network
@@ -173,6 +173,14 @@ export class SimNode implements Host {
         warn: message => { trace.add(this.name, 'warns:', message) }
       })
     }
+  }
+
+  /** Adds a group beside the one that the simulation checks. Call it before the node starts. */
+  addGroup<V> (name: string, options: GroupOptions<V>): GroupHandle<V> {
+    const shared = { peers: this.core.peers.of(name), clock: this.clock, random: this.random }
+    const group = new CacheGroup<V>({ ...shared, name, settings: groupSettings(options), log: this.#logger() })
+    this.#groups.set(name, group)
+    return new GroupHandle({ ...shared, group })
   }
 
   /** It runs, and takes part. */
