@@ -12,7 +12,7 @@ import { MAX_STAND_INS, STAND_IN_TTL } from '../constants.js'
 import { Arena } from './arena.js'
 import { EntryStore, ownBytes } from './entry-store.js'
 import { Entry, decodedForOne, entryCost, shareable } from './entry.js'
-import { HeirLease, MovedLease } from './lease.js'
+import { StandInLease, MovedLease } from './lease.js'
 import type { Clock } from '../clock.js'
 import type { KeyList } from '../tables/ascii-keys.js'
 import type { Estate } from './estate.js'
@@ -424,7 +424,7 @@ export class GroupMemory<V> implements Tenant {
   storeStandIn (key: string, content: Content, { keep, lease, owner = '' }: KeepInPlace): Entry<V> {
     const store = keep ? this.#standIns : undefined
     if (lease !== undefined || store === undefined) return this.#storeUnder(lease, store, key, content, STAND_IN_TTL)
-    return this.#storeUnder(new HeirLease(owner, this.#clock.now()), store, key, content, Infinity)
+    return this.#storeUnder(new StandInLease(owner, this.#clock.now()), store, key, content, Infinity)
   }
 
   #storeUnder (lease: Lease | undefined, store: EntryStore<V> | undefined, key: string, content: Content, maxTtl: number): Entry<V> {

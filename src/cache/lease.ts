@@ -1,11 +1,11 @@
-// A member keeps a value that another member owns under a lease. The lease says until when the value may be served, and what happens to it when its key gets another
+// A member keeps a guest, a value that another member owns, under a lease. The lease says until when the value may be served, and what happens to it when its key gets another
 // owner. A value without a lease is this member's own.
 //
-//   Lease        copies, from the owner or loaded in its place: need contact with the owner
-//   HandedLease  such copies, after the key got another owner: need contact with both owners
-//   HeirLease    loaded because the owner is dead
-//   MovedLease   this member's own until the ring changed: waits for its new owner
-//   Bond         second copies, for when their owner dies
+//   Lease         hot copies, and values loaded in the owner's place: need contact with the owner
+//   HandedLease   such copies, after the key got another owner: need contact with both owners
+//   StandInLease  loaded because the owner is dead
+//   MovedLease    this member's own until the ring changed: waits for its new owner
+//   Bond          second copies, for when their owner dies
 
 import { LEASE, STAND_IN_TTL } from '../constants.js'
 
@@ -72,7 +72,7 @@ export class Lease {
 }
 
 /** Lease of values that were loaded because their owner is dead. Nothing renews it. If this member inherits the key, it keeps the value: nobody else can have removed it. */
-export class HeirLease extends Lease {
+export class StandInLease extends Lease {
   constructor (owner: string, now: number) {
     super(owner, now + STAND_IN_TTL)
   }
@@ -91,7 +91,7 @@ const UNHEARD = LEASE / 2
 
 /**
  * Milliseconds after a change of the ring for which values are served while this member waits for their new owner's first answer. A process that has just started takes a tenth of a second to
- * answer, and every list would wait for it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
+ * answer, and every `getMany` would wait for it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
  */
 export const CONTACT_EXPECTED = 500
 
@@ -172,7 +172,7 @@ const NOBODY = ''
 
 /**
  * Lease of the second copies of one owner's values. It spans successive contacts with the owner. Before a new contact counts, this member asks the owner what was
- * removed since the previous one.
+ * removed since the previous one. A bond never allows serving: a get takes a second copy only when it cannot ask the owner, and goes by `toldUntil` (group/second-copies.ts).
  */
 export class Bond extends Lease {
   under: Lease
@@ -189,7 +189,7 @@ export class Bond extends Lease {
   }
 
   /**
-   * When the owner loses a key, the second copy becomes this member's own, whoever owns the key now, as if this member had owned it for a moment. So the new owner can fetch it here. It normally
+   * When the owner loses a key, the second copy becomes this member's own, whoever owns the key now, as if this member had owned it for a moment. If another member owns it, the value then waits under a MovedLease. The new owner normally
    * gets the value from the former owner, unless that one dies first.
    */
   override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
@@ -239,7 +239,7 @@ class HandedLease extends Lease {
     if (owner === undefined) return undefined
     const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
     const isOrphan = !earlier.isRunning(now)
-    // a copy says neither how old its value is nor how long it may live, so the new owner loads its own
+    // a copy says neither how old its value is nor how long the owner would have kept it, so the new owner loads its own
     if (isOrphan && (owner === ring.self || ring.lease(owner)?.isRunning(now) !== true || !HandedLease.#outlives(earlier, before, ring, now))) return undefined
     const lease = new HandedLease(owner, isOrphan ? before.filter(lease => lease.isRunning(now)) : before, ring, now)
     if (lease.#earlier.length > MAX_EARLIER) return undefined
