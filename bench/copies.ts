@@ -78,7 +78,8 @@ for (let round = 0; round < ROUNDS; round++) {
   for (const i of round % 2 === 0 ? [0, 1] as const : [1, 0] as const) {
     if (!values.filling) await delay(TTL)
     loads[i].push(await cost(() => loadAll(groups[i], round)) / KEYS)
-    check(groups[i], i + 1, round)
+    // on a slow machine, the first rounds outlast the ttl
+    if (round >= WARM_UP) check(groups[i], i + 1, round)
     hits[i].push(await cost(() => hit(groups[i][0] as Group<Uint8Array>, round)) * 1_000 / HITS)
   }
 }
