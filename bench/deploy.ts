@@ -188,7 +188,7 @@ async function run (name: string, change: () => Promise<void>): Promise<void> {
   const calm = await window(SECONDS)
   const changed = await window(SECONDS, change)
   const row = (what: string, { seconds, gets, failures, loads, again, p50, p99, max }: Window): void => {
-    console.log(`| ${what} | ${seconds.toFixed(0)} s | ${gets} | ${failures.length} | ${loads} | ${again} | ${(loads / (loads - again)).toFixed(3)} | ${p50.toFixed(2)} | ${p99.toFixed(2)} | ${max.toFixed(0)} |`)
+    console.log(`| ${what} | ${seconds.toFixed(0)} s | ${gets} | ${failures.length} | ${loads} | ${again} | ${loads === again ? '–' : (loads / (loads - again)).toFixed(3)} | ${p50.toFixed(2)} | ${p99.toFixed(2)} | ${max.toFixed(0)} |`)
     for (const failure of failures.slice(0, 3)) console.log(failure)
   }
   row('without', calm)
