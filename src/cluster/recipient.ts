@@ -54,6 +54,9 @@ const MOST_UNDER_WAY = 4
 /** The pause after a frame is taken in steps of this many milliseconds, so that a waiting caller is noticed even after a large value. */
 const LONGEST_PAUSE = 10
 
+const QUEUES = ['gifts', 'copies'] as const
+export type Queue = typeof QUEUES[number]
+
 const NOTHING: ReadonlySet<string> = new Set()
 
 /** All values that this node owns in a group, for its heir. */
@@ -93,6 +96,8 @@ export class Recipient {
   /** The bond's number for the next frame; each frame that the member keeps counts it up. 0 = unknown. */
   #bond = 0
   #underWay = 0
+  /** Each queue rests after its frame, until this {@link Clock.now}. Meanwhile the other one may send. */
+  readonly #restsUntil = { gifts: -Infinity, copies: -Infinity }
   /** Queued second copies were dropped while the member was silent, so it must be sent all of them again. */
   #hasDropped = false
   #sending: Promise<void> | undefined
@@ -105,10 +110,15 @@ export class Recipient {
   }
 
   get waiting (): number {
-    return this.#awaited.length + this.#estates.length + countOf(this.#copies) + this.gifts
+    return this.#awaited.length + this.#estates.length + this.copies + this.gifts
   }
 
-  /** How many of the waiting values the member owns now. They go before second copies. */
+  /** How many second copies are queued. */
+  get copies (): number {
+    return countOf(this.#copies)
+  }
+
+  /** How many of the waiting values the member owns now. Second copies go in the pauses between their frames. */
   get gifts (): number {
     return countOf(this.#gifts)
   }
@@ -157,6 +167,7 @@ export class Recipient {
   stopGiving (): void {
     this.#estates = []
     this.#gifts.clear()
+    this.#restsUntil.gifts = -Infinity
     this.#giving.abort()
     this.#giving = new AbortController()
   }
@@ -179,7 +190,7 @@ export class Recipient {
     do {
       // this node was frozen, so its values may be old
       if (clock.now() >= standing.until) await standing.regain()
-      const isOwner = this.#awaited.length === 0 && this.#gifts.size > 0
+      const isOwner = this.#awaited.length === 0 && this.#gifts.size > 0 && !this.#areCopiesNext
       const most = (isOwner || this.isHeir) && this.#bond !== 0 && pace() === 0 ? MOST_UNDER_WAY : 1
       const sending: Promise<void> = this.#sendFrame(isOwner).finally(() => { underWay.delete(sending) })
       underWay.add(sending)
@@ -193,6 +204,7 @@ export class Recipient {
   async #sendFrame (isOwner: boolean): Promise<void> {
     const { network, clock, pace, onLost, log } = this.#init
     const { message, copies, bytes, arrived, takeBack } = this.#nextLoad(isOwner)
+    const sentAt = clock.now()
     this.#underWay++
     if (copies.bond !== 0) this.#bond++
     try {
@@ -213,8 +225,7 @@ export class Recipient {
         this.#hasDropped = false
         onLost(this.id)
       }
-      const isWanted = (): boolean => this.isHeir || this.#awaited.length > 0 || (isOwner ? pace() === 0 : this.#gifts.size > 0)
-      for (let left = isOwner ? copies.values.length * pace() : bytes / COPIED_BYTES_PER_MS; left > 0 && !isWanted(); left -= LONGEST_PAUSE) await pause(clock, Math.min(left, LONGEST_PAUSE))
+      await this.#rest(isOwner ? 'gifts' : 'copies', isOwner ? copies.values.length * pace() : bytes / COPIED_BYTES_PER_MS, sentAt)
     } catch (err) {
       this.#bond = 0
       takeBack()
@@ -229,6 +240,32 @@ export class Recipient {
         this.#letGo()
       }
     }
+  }
+
+  /** Lets a queue rest for `ms` after its frame. Resolves when the next frame of either queue may go. */
+  async #rest (queue: Queue, ms: number, sentAt: number): Promise<void> {
+    const { clock } = this.#init
+    const now = clock.now()
+    this.#restsUntil[queue] = now + ms
+    // a frame of copies would outlast this pause, and moved values are lost if they come late
+    if (queue === 'gifts' && ms < now - sentAt) this.#restsUntil.copies = Math.max(this.#restsUntil.copies, now + ms)
+    let left: number
+    do {
+      const filled = QUEUES.filter(each => this[each] > 0)
+      left = Math.min(...(filled.length > 0 ? filled : [queue]).map(each => this.#restOf(each)))
+      if (left > 0) await pause(clock, Math.min(left, LONGEST_PAUSE))
+    } while (left > LONGEST_PAUSE)
+  }
+
+  get #areCopiesNext (): boolean {
+    return this.#copies.size > 0 && this.#restOf('gifts') > 0 && this.#restsUntil.copies < this.#restsUntil.gifts
+  }
+
+  /** Milliseconds for which a queue still rests. */
+  #restOf (queue: Queue): number {
+    const { clock, pace } = this.#init
+    const isUrgent = this.isHeir || this.#awaited.length > 0 || (queue === 'gifts' && pace() === 0)
+    return isUrgent ? 0 : Math.max(0, this.#restsUntil[queue] - clock.now())
   }
 
   /** Builds the next frame. Without a bond's number the member keeps nothing, so the frame is empty and only asks for one. */

@@ -14,7 +14,7 @@ import type { Clock, Timer } from '../clock.js'
 import type { GroupServer } from '../group/peers.js'
 import type { HandOverProgress } from '../interface/groupcache.js'
 import type { KeyOfGroup } from '../wire/messages.js'
-import type { RecipientInit } from './recipient.js'
+import type { Queue, RecipientInit } from './recipient.js'
 import type { Rings, View } from './view.js'
 
 export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
@@ -71,6 +71,8 @@ class HandOver {
   /** Only at a stop: by group, the keys whose values the new owners have taken. */
   readonly given = new Map<string, Set<string>>()
   offered = 0
+  /** Until it has looked at all keys: how many values it is to bring. If it ends before, it reports this number, so that it does not seem complete. */
+  planned = 0
   taken = 0
   bytes = 0
   /** Counts of this round's keys: `open` ones await an answer, `left` ones were not taken. */
@@ -97,7 +99,7 @@ class HandOver {
 
   progress (isDone: boolean): HandOverProgress {
     const { reason, offered, taken, bytes } = this
-    return { reason, offered, taken, bytes, isDone }
+    return { reason, offered: isDone ? Math.max(offered, this.planned) : offered, taken, bytes, isDone }
   }
 }
 
@@ -219,7 +221,7 @@ export class Replicator {
    * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause after a batch
    * @returns false = `isOver` ended it early
    */
-  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: 'waiting' | 'gifts' = 'waiting', rest = () => pause(this.#init.clock, 1)): Promise<boolean> {
+  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: Queue = 'copies', rest = () => pause(this.#init.clock, 1)): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
     for (const value of values) {
@@ -448,13 +450,22 @@ export class Replicator {
 
   /** @param over - resolves when the hand-over has ended */
   async #bringOnce (handOver: HandOver, over: Promise<void>): Promise<void> {
+    const { clock } = this.#init
     const { signal } = handOver.controller
     const owners = new Set<string>()
     // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless
-    const rest = (): Promise<void> => pauseUnless(this.#init.clock, Math.max(1, KEYS_PER_LOOK * this.#pace() / LOOK_AHEAD / Math.max(1, owners.size)), over)
+    const rest = (): Promise<void> => {
+      const paced = KEYS_PER_LOOK * this.#pace() / LOOK_AHEAD / Math.max(1, owners.size)
+      const untilHurry = (handOver.gentle?.until ?? Infinity) - clock.now()
+      return pauseUnless(clock, Math.max(1, Math.min(paced, untilHurry)), over)
+    }
     handOver.left = handOver.open = 0
-    if (handOver.reason !== 'stop') handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / this.#sum(({ memory }) => memory.moved))
-    await this.#goThrough(this.#due(handOver), ({ group, key }) => {
+    if (handOver.reason !== 'stop') {
+      const moved = this.#sum(({ memory }) => memory.moved)
+      handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / moved)
+      handOver.planned = handOver.taken + moved
+    }
+    const isThrough = await this.#goThrough(this.#due(handOver), ({ group, key }) => {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return
       to.add(group, key, true)
@@ -464,6 +475,7 @@ export class Replicator {
       // a value that is sent again counts once, and one that was removed meanwhile still counts as offered
       handOver.offered = Math.max(handOver.offered, handOver.taken + handOver.left + handOver.open)
     }, () => signal.aborted, 'gifts', rest)
+    if (isThrough) handOver.planned = 0
     if (handOver.open > 0) await new Promise<void>(resolve => { handOver.onAnswered = resolve })
   }
 

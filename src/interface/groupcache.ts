@@ -75,7 +75,7 @@ export interface HandOverInit {
 export interface HandOverProgress {
   /** 'stop': this node is about to leave. 'ring change': members have joined, or their weights have changed. */
   readonly reason: 'stop' | 'ring change'
-  /** How many values this node has offered to their new owners so far. */
+  /** How many values this node has offered to their new owners so far. When a further change of the ring ends the hand-over, the values that still waited count too. */
   readonly offered: number
   /** How many of the offered values their new owners have by now. */
   readonly taken: number

@@ -90,6 +90,21 @@ describe('a member that stops', () => {
     expect(await stop(8_000, true)).to.be.within(GENTLE_FOR, 1.25 * GENTLE_FOR)
   })
 
+  it('goes on at full speed the moment that this time is over', async () => {
+    const cluster = new CalmCluster(1, { hot: false })
+    const [going, other] = cluster.nodes
+    cluster.start(going, other)
+    await cluster.run(SETTLED)
+    const keys = keysUpTo(8_000).filter(key => going.core.view.owner(key) === going.id)
+    await cluster.done(other.group.getMany(keys))
+    const begin = cluster.now
+    const leaving = handOver(going, { timeout: 5_000, maxBytes: Infinity })
+    await cluster.run(HAND_OVER_DELAY / 2)
+    await cluster.done(other.core.network.peer(going.id).fetch(going.group.name, keys[0] as string, 'get'))
+    await cluster.done(leaving)
+    expect(cluster.now - begin).to.be.within(GENTLE_FOR, GENTLE_FOR + 30)
+  })
+
   it('does not pause if it has many values', async () => {
     expect(await stop(22_000, true)).to.be.below(GENTLE_FOR / 2)
   })
@@ -120,8 +135,8 @@ describe('a member that stops', () => {
 })
 
 describe('a member that is joined by another', () => {
-  /** @returns the share of the moved values that the newcomer has after `ms`, and the largest share that was queued */
-  async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 30_000 }): Promise<{ arrived: number, queued: number }> {
+  /** @returns the share of the moved values that the newcomer has after `ms`, the largest share that was queued, and the share of the other values that it has second copies of */
+  async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 30_000, latency = 1 }): Promise<{ arrived: number, queued: number, copied: number }> {
     const cluster = new CalmCluster(1)
     const [first, newcomer] = cluster.nodes
     const groupsAt = (node: SimNode): Array<GroupHandle<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
@@ -130,10 +145,12 @@ describe('a member that is joined by another', () => {
     await cluster.run(SETTLED)
     const keys = keysUpTo(values / groups)
     for (const group of given) await cluster.done(group.getMany(keys))
+    cluster.slowDown(latency)
     cluster.start(newcomer)
     await cluster.run(ms)
     const moved = groups * keys.filter(key => first.core.view.owner(key) === newcomer.id).length
-    return { arrived: taken.reduce((sum, group) => sum + group.stats().items, 0) / moved, queued: first.mostQueued / moved }
+    const sum = (what: 'items' | 'secondItems'): number => taken.reduce((sum, group) => sum + group.stats()[what], 0)
+    return { arrived: sum('items') / moved, queued: first.mostQueued / moved, copied: sum('secondItems') / (values - moved) }
   }
 
   it('does not look at all moved keys at once, and brings all values', async () => {
@@ -148,5 +165,31 @@ describe('a member that is joined by another', () => {
 
   it('does not let a long queue of second copies hold up the moved values', async () => {
     expect((await join({ copies: 2, values: 24_000, length: 8_000, ms: 5_000 })).arrived).to.be.above(0.16)
+  })
+
+  it('sends second copies while moved values still wait', async () => {
+    const { arrived, copied } = await join({ copies: 2, length: 1_000, ms: 5_000 })
+    expect(arrived).to.be.within(0.3, 0.5)
+    expect(copied).to.equal(1)
+  })
+
+  it('sends moved values first where a frame takes longer than the pause after it', async () => {
+    expect((await join({ copies: 2, values: 600, length: 30_000, latency: 60, ms: 45_000 })).arrived).to.equal(1)
+  })
+
+  it('does not report a hand-over as complete that the next change of the ring has ended', async () => {
+    const cluster = new CalmCluster(1)
+    const [first, newcomer, next] = cluster.nodes
+    cluster.start(first)
+    await cluster.run(SETTLED)
+    const keys = keysUpTo(8_000)
+    await cluster.done(first.group.getMany(keys))
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => newcomer.group.stats().items > 0)
+    const moved = keys.filter(key => first.core.view.owner(key) === newcomer.id).length
+    cluster.start(next)
+    await cluster.run(SETTLED, () => first.lastHandOver !== undefined)
+    expect(first.lastHandOver?.offered).to.equal(moved)
+    expect(first.lastHandOver?.taken).to.be.below(moved / 2)
   })
 })

@@ -50,6 +50,11 @@ export class CalmCluster {
     return this.#scheduler.now
   }
 
+  /** From now on each message takes this many milliseconds. */
+  slowDown (latency: number): void {
+    this.#network.weather = { ...this.#network.weather, latency }
+  }
+
   /** Starts these; each knows of all that there may be. */
   start (...nodes: readonly SimNode[]): void {
     for (const node of nodes) node.start(this.nodes.map(({ id }) => id))

@@ -87,6 +87,8 @@ export class SimNode implements Host {
   turnedAwayAt = -Infinity
   /** The most values that a hand-over had offered and that were not taken yet. */
   mostQueued = 0
+  /** What the last hand-over reported at its end. */
+  lastHandOver: { offered: number, taken: number } | undefined
   readonly #groups = new Map<string, GroupServer>()
   /** By key, or '' for all of them. */
   readonly #forgotAt = new Map<string, number>()
@@ -127,7 +129,9 @@ export class SimNode implements Host {
       onNameChecked: () => {},
       onHandOver: ({ reason, offered, taken, isDone }) => {
         this.mostQueued = Math.max(this.mostQueued, offered - taken)
-        if (isDone) trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`)
+        if (!isDone) return
+        this.lastHandOver = { offered, taken }
+        trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`)
       },
       network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.2.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }
     })
