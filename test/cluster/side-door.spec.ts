@@ -198,7 +198,8 @@ describe('the side door', () => {
   it('shows its cluster, and a member that goes', async () => {
     const doors = await openDoors(3)
     const members = async (): Promise<Array<{ name: string, state: string, share: number }>> => ((await (await fetch(`${doors[0]!.url}/v1/members`)).json()) as { members: never }).members
-    expect((await members()).map(({ name, state }) => `${name} ${state}`)).to.deep.equal(['n0 alive', 'n1 alive', 'n2 alive'])
+    // on a busy machine a new member may answer a probe late, and is suspect for a moment
+    await until(async () => (await members()).map(({ name, state }) => `${name} ${state}`).join() === 'n0 alive,n1 alive,n2 alive', { what: 'all three are shown as alive' })
     expect((await members()).reduce((sum, { share }) => sum + share, 0)).to.be.closeTo(1, 1e-9)
     await doors[2]!.cache.stop()
     await until(async () => (await members())[2]?.state === 'left')
