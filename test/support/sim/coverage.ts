@@ -99,10 +99,12 @@ export function longestBesideFrozen ({ calledAt }: Change, network: SimNetwork):
   return BESIDE_ONE + (network.hadNewFirewalls(calledAt - FOUND_OUT_AFTER) ? LEASE : 0) + EACH_FURTHER * Math.max(0, frozen.length - 1)
 }
 
-/** Nothing else has happened to the cluster, and neither the remover nor an owner was frozen. */
+/** Nothing else has happened to the cluster, and neither the remover nor an owner was frozen, or cut off from the other. */
 export function hasOnlyFrozen ({ node, what, owners, calledAt }: Change, network: SimNetwork, calmAfter: number): boolean {
   // everybody is an owner of what a tag has, and of all
   if (what.endsWith('ByTag') || what === 'clear') return false
+  // the remover asks such an owner again and again, as docs/coherence.md says
+  if (owners.some(owner => owner !== undefined && network.wasCut(node, owner, calledAt))) return false
   const wasAwake = (process: SimNode | undefined): boolean => process?.isUp === true && !process.isFrozen && process.wokenAt < calledAt - calmAfter
   return network.weather.spikes === 0 && network.upsetAt < calledAt - calmAfter && [node, ...owners].every(wasAwake)
 }
