@@ -307,6 +307,16 @@ export class EntryStore<V> implements Home {
     return this.#guests > 0 && lease.some((lease, slot) => lease !== undefined && now < (freshUntil[slot] as number))
   }
 
+  /** Adds the number of fresh guests of each owner to `counts`. */
+  countGuests (now: number, counts: Map<string, number>): void {
+    if (this.#guests === 0) return
+    const { lease, freshUntil } = this.#slots
+    for (let slot = 0; slot < lease.length; slot++) {
+      const owner = lease[slot]?.peer
+      if (owner !== undefined && now < (freshUntil[slot] as number)) counts.set(owner, (counts.get(owner) ?? 0) + 1)
+    }
+  }
+
   /** Bytes that the entry of a key takes. */
   costOf (key: string): number {
     const slot = this.#index.find(key)

@@ -478,6 +478,11 @@ export class GroupMemory<V> implements Tenant {
     return this.#main.guests
   }
 
+  /** Adds the number of fresh values that wait for each new owner to `counts`. */
+  countMoved (counts: Map<string, number>): void {
+    this.#main.countGuests(this.#clock.now(), counts)
+  }
+
   /** Ring positions of the fresh values that wait here for `owner`, or that it has already taken: a member that has just joined may have to drop what it has. */
   movedTo (owner: string): number[] {
     const places: number[] = []

@@ -247,8 +247,10 @@ export class Recipient {
     const { clock } = this.#init
     const now = clock.now()
     this.#restsUntil[queue] = now + ms
-    // a frame of copies would outlast this pause, and moved values are lost if they come late
-    if (queue === 'gifts' && ms < now - sentAt) this.#restsUntil.copies = Math.max(this.#restsUntil.copies, now + ms)
+    // no frame of copies may outlast the pause of the moved values, which are lost if they come late
+    const { gifts, copies } = this.#restsUntil
+    const roundTrip = now - sentAt
+    if (Math.max(now, copies) + roundTrip > gifts) this.#restsUntil.copies = Math.max(copies, gifts)
     let left: number
     do {
       const filled = QUEUES.filter(each => this[each] > 0)

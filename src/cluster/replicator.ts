@@ -450,8 +450,12 @@ export class Replicator {
 
   /** @param over - resolves when the hand-over has ended */
   async #bringOnce (handOver: HandOver, over: Promise<void>): Promise<void> {
-    const { clock } = this.#init
+    const { clock, groups, view } = this.#init
     const { signal } = handOver.controller
+    const byOwner = new Map<string, number>()
+    for (const { memory } of groups.values()) memory.countMoved(byOwner)
+    // at once: the look below may take longer than a lease to reach the first key of an owner
+    for (const id of view.ids) if (byOwner.has(id)) void this.#keepInTouch(id)
     const owners = new Set<string>()
     // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless
     const rest = (): Promise<void> => {
@@ -461,7 +465,7 @@ export class Replicator {
     }
     handOver.left = handOver.open = 0
     if (handOver.reason !== 'stop') {
-      const moved = this.#sum(({ memory }) => memory.moved)
+      const moved = [...byOwner.values()].reduce((sum, count) => sum + count, 0)
       handOver.pace = Math.min(UNHURRIED, BROUGHT_WITHIN / moved)
       handOver.planned = handOver.taken + moved
     }
@@ -469,7 +473,6 @@ export class Replicator {
       const to = this.#recipientOf(group, key, true)
       if (to === undefined) return
       to.add(group, key, true)
-      if (!owners.has(to.id)) void this.#keepInTouch(to.id)
       owners.add(to.id)
       handOver.open++
       // a value that is sent again counts once, and one that was removed meanwhile still counts as offered

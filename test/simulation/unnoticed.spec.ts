@@ -177,6 +177,47 @@ describe('a member that is joined by another', () => {
     expect((await join({ copies: 2, values: 600, length: 30_000, latency: 60, ms: 45_000 })).arrived).to.equal(1)
   })
 
+  it('sends no further frame of second copies that would outlast the pause of the moved values', async () => {
+    expect((await join({ copies: 2, values: 13_000, length: 1_000, latency: 70, ms: 40_000 })).arrived).to.equal(1)
+  })
+
+  it('keeps in touch with the new owners of a few cold values, which come last', async () => {
+    const [trial, cluster] = [1, 1].map(seed => new CalmCluster(seed, {}, undefined, false, keysUpTo(10).map(() => ({})))) as [CalmCluster, CalmCluster]
+    trial.start(...trial.nodes)
+    await trial.run(SETTLED)
+    const all = keysUpTo(90_000)
+    const keysOf = ({ id }: SimNode, count: number): string[] => all.filter(key => trial.nodes[0].core.view.owner(key) === id).slice(0, count)
+    const [first, ofHot, ...ofCold] = cluster.nodes
+    const cold = ofCold.flatMap(node => keysOf(node, 50))
+    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
+    cluster.start(first)
+    await cluster.run(SETTLED + 400)
+    for (const keys of [cold, keysOf(ofHot, 6_000)]) await cluster.done(group.getMany(keys))
+    cluster.start(ofHot, ...ofCold)
+    await cluster.run(9_000)
+    expect(cold.filter(key => group.peek(key) === key)).to.have.length(400)
+  })
+
+  it('does not count expired values as offered', async () => {
+    const cluster = new CalmCluster(1)
+    const [first, newcomer, next] = cluster.nodes
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('brief', { ttl: 20_000, load: key => key })) as [GroupHandle<string>, GroupHandle<string>]
+    cluster.start(first)
+    await cluster.run(SETTLED)
+    const expired = keysUpTo(8_000)
+    const fresh = expired.splice(4_000)
+    for (const keys of [expired, fresh]) {
+      await cluster.done(group.getMany(keys))
+      await cluster.run(11_000)
+    }
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => taken.stats().items > 0)
+    const moved = fresh.filter(key => first.core.view.owner(key) === newcomer.id).length
+    cluster.start(next)
+    await cluster.run(SETTLED, () => first.lastHandOver !== undefined)
+    expect(first.lastHandOver?.offered).to.equal(moved)
+  })
+
   it('does not report a hand-over as complete that the next change of the ring has ended', async () => {
     const cluster = new CalmCluster(1)
     const [first, newcomer, next] = cluster.nodes

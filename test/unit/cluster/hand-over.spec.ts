@@ -38,6 +38,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
     format: '',
     memory: {
       inTouch: () => {},
+      countMoved: (counts: Map<string, number>) => { for (const [owner = ''] of keys.keys()) counts.set(owner, (counts.get(owner) ?? 0) + 1) },
       share: 100,
       get isFull () { return fixture.isFull },
       get items () { return keys.size },
