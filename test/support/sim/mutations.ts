@@ -252,12 +252,12 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'who does not say whether it hears a member counts as one that does not', story: oldBehindFirewalls, apply: takesSilenceForNo },
   { name: 'a newcomer that has met nobody takes a refusal for a death', story: oldBesideNewcomer, apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false) },
   // one run in two thousand: firewalls between three pairs of four members
-  { name: 'members that refuse as well are not asked about', kind: 'firewalls', from: 7_002_900, apply: () => patch(Reach, 'mayBeThere', () => async () => false) },
+  { name: 'members that refuse as well are not asked about', kind: 'firewalls', from: 7_003_069, apply: () => patch(Reach, 'mayBeThere', () => async () => false) },
   { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', from: 440, apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },
   // one run in ten thousand
   { name: 'newcomers are told nothing by the members that know them', story: oldAtNewcomer, apply: () => patch(Coordinator, 'joined', () => nothing) },
   { name: 'a newcomer that has taken over values asks a stranger only for the time since its own start', story: oldAtHeir, apply: () => patch(CatchUp, 'onTakeOver', () => nothing) },
   { name: 'who hears late that a group was cleared does not tell all others', story: oldAfterLateClear, apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL) },
   // one run in several hundred; members that others lead to hear of removals all the same, so that has to be out, too
-  { name: 'what was held before the ring changed is held on to', from: 5_000, apply: () => all(patch(GroupMemory<unknown>, 'reassign', () => nothing), patch(Coherence, 'onGivenUp', () => nothing), patch(Relay, 'open', () => () => Promise.reject(new Error('no')))) }
+  { name: 'what was held before the ring changed is held on to', from: 5_924, apply: () => all(patch(GroupMemory<unknown>, 'reassign', () => nothing), patch(Coherence, 'onGivenUp', () => nothing), patch(Relay, 'open', () => () => Promise.reject(new Error('no')))) }
 ]
