@@ -23,6 +23,7 @@ const READS_PER_SECOND = 100
 const STEADY = Array.from({ length: 1_500 }, (_, i) => `k${1_000 + i}`)
 /** Of what the dead machine had, so much at most is loaded again. */
 const PART = 0.005
+const FILLED_AT_ONCE = 50
 
 interface Machine { namespace: string, address: string, bootId: string }
 
@@ -73,9 +74,11 @@ describe('three machines of four processes, with copies: 2', function () {
   })
 
   it(`no get fails or is stale, and next to nothing is loaded again, when one is cut off and dies whole; seed ${SEED}`, async () => {
-    await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND, keys: [...STEADY, ...KEYS], isZipf: true })))
     const [seed] = workers as [WorkerProcess]
-    await seed.call('sweep')
+    // All at once, beside the traffic, may stall the process on a small machine. It then drops everything, and takes nobody's second copies for 20 seconds.
+    const all = [...STEADY, ...KEYS]
+    for (let i = 0; i < all.length; i += FILLED_AT_ONCE) await seed.call('getAll', all.slice(i, i + FILLED_AT_ONCE))
+    await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND, keys: all, isZipf: true })))
     let uncopied = STEADY
     await until(async () => {
       // a value that came while its key went to another owner is kept nowhere
