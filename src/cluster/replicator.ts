@@ -454,7 +454,7 @@ export class Replicator {
     const { signal } = handOver.controller
     const byOwner = new Map<string, number>()
     for (const { memory } of groups.values()) memory.countMoved(byOwner)
-    // at once: the look below may take longer than a lease to reach the first key of an owner
+    // this node contacts all owners now: the look below may take longer than a lease to reach the first key of an owner
     for (const id of view.ids) if (byOwner.has(id)) void this.#keepInTouch(id)
     const owners = new Set<string>()
     // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless

@@ -75,7 +75,7 @@ describe('three machines of four processes, with copies: 2', function () {
 
   it(`no get fails or is stale, and next to nothing is loaded again, when one is cut off and dies whole; seed ${SEED}`, async () => {
     const [seed] = workers as [WorkerProcess]
-    // All at once, beside the traffic, may stall the process on a small machine. It then drops everything, and takes nobody's second copies for 20 seconds.
+    // A process that gets all keys at once, beside the traffic, may stall on a small machine. It then drops everything, and takes nobody's second copies for 20 seconds.
     const all = [...STEADY, ...KEYS]
     for (let i = 0; i < all.length; i += FILLED_AT_ONCE) await seed.call('getAll', all.slice(i, i + FILLED_AT_ONCE))
     await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND, keys: all, isZipf: true })))

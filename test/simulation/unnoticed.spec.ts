@@ -191,6 +191,7 @@ describe('a member that is joined by another', () => {
     const cold = ofCold.flatMap(node => keysOf(node, 50))
     const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
     cluster.start(first)
+    // the others join between two of this member's dials: if both sides dial, a connection closes, and the contact ends with it
     await cluster.run(SETTLED + 400)
     for (const keys of [cold, keysOf(ofHot, 6_000)]) await cluster.done(group.getMany(keys))
     cluster.start(ofHot, ...ofCold)
