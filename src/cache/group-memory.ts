@@ -339,6 +339,12 @@ export class GroupMemory<V> implements Tenant {
     return this.#main.guests > 0 && this.#main.leaseOf(key) !== undefined
   }
 
+  /** Whether a value waits for its new owner, and would be dropped if its key moved again. */
+  isAtRisk (key: string): boolean {
+    const lease = this.#main.leaseOf(key)
+    return lease instanceof MovedLease && lease.isBroken(this.#clock.now())
+  }
+
   /** Whether this member has a value that the key's new owner may ask for, fresh or not. */
   has (key: string): boolean {
     return this.#main.has(key) || this.#handedOver.has(key) || this.hasSecond(key)

@@ -148,6 +148,11 @@ export class MovedLease extends Lease {
     return this.peer !== NOBODY && this.#contact.isRunning(now)
   }
 
+  /** Whether contact with the new owner has ended, or did not begin in time. No later contact counts. */
+  isBroken (now: number): boolean {
+    return !this.isRunning(now) && (this.#contact.lease !== undefined || now - this.#changedAt > UNHEARD)
+  }
+
   override allowsServing (now: number): boolean {
     return this.#wereOwn && this.peer !== NOBODY ? this.#contact.isRunningOrExpected(now) : this.isRunning(now)
   }

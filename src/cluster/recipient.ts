@@ -33,6 +33,8 @@ export interface RecipientInit {
   makeOffers: MakeOffers
   /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
   pace: () => number
+  /** Values wait for the member that the next change of the ring would cost, because contact with it has broken. */
+  onRisk: () => void
   /** Reports the keys that were meant for a new owner, and which of them it has taken. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
   onGiven: (group: string, keys: readonly string[], taken: ReadonlySet<string>, isOver: boolean) => void
   /** Second copies have arrived. @param refused - positions of those that the member did not keep */
@@ -167,9 +169,14 @@ export class Recipient {
   stopGiving (): void {
     this.#estates = []
     this.#gifts.clear()
-    this.#restsUntil.gifts = -Infinity
+    this.endRest()
     this.#giving.abort()
     this.#giving = new AbortController()
+  }
+
+  /** Ends the present pause between two frames of values that the member owns now. */
+  endRest (): void {
+    this.#restsUntil.gifts = -Infinity
   }
 
   /** Stops sending to the member, and lets waiting callers go on. */
@@ -253,10 +260,18 @@ export class Recipient {
     if (Math.max(now, copies) + roundTrip > gifts) this.#restsUntil.copies = Math.max(copies, gifts)
     let left: number
     do {
+      if (this.#isNextGiftAtRisk) this.#init.onRisk()
       const filled = QUEUES.filter(each => this[each] > 0)
       left = Math.min(...(filled.length > 0 ? filled : [queue]).map(each => this.#restOf(each)))
       if (left > 0) await pause(clock, Math.min(left, LONGEST_PAUSE))
     } while (left > LONGEST_PAUSE)
+  }
+
+  get #isNextGiftAtRisk (): boolean {
+    const [lot] = this.#gifts
+    if (lot === undefined) return false
+    const [group, [key]] = lot
+    return key !== undefined && this.#init.groups.get(group)?.memory.isAtRisk(key) === true
   }
 
   get #areCopiesNext (): boolean {

@@ -17,7 +17,7 @@ import type { KeyOfGroup } from '../wire/messages.js'
 import type { Queue, RecipientInit } from './recipient.js'
 import type { Rings, View } from './view.js'
 
-export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
+export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onRisk' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
   view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
   onProgress: (progress: HandOverProgress) => void
@@ -131,6 +131,7 @@ export class Replicator {
     this.#recipientInit = {
       ...init,
       pace: this.#pace,
+      onRisk: this.#hurry,
       onGiven: this.#onGiven,
       onCopied: this.#onCopied,
       onBequeathed: this.#onBequeathed,
@@ -353,6 +354,14 @@ export class Replicator {
   readonly #pace = (): number => {
     const { gentle, pace = 0 } = this.#handOver ?? {}
     return gentle !== undefined && this.#init.clock.now() < gentle.until && this.#served > gentle.served ? GENTLE : pace
+  }
+
+  /** Goes on with the hand-over at the pace of a stop. */
+  readonly #hurry = (): void => {
+    const handOver = this.#handOver
+    if (handOver === undefined || handOver.pace <= GENTLE) return
+    handOver.pace = GENTLE
+    for (const recipient of this.#recipients.values()) recipient.endRest()
   }
 
   /** Sends all values that this node owns to its heir, while this node goes on answering gets. Never rejects; resolves when it is done, or its limits are reached. */

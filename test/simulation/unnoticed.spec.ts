@@ -135,13 +135,16 @@ describe('a member that stops', () => {
 })
 
 describe('a member that is joined by another', () => {
+  /** If both sides dial, the simulation may close a connection. The contact ends with it, and the hand-over hurries. */
+  const startWithoutSeeds = (node: SimNode): void => { node.start([]) }
+
   /** @returns the share of the moved values that the newcomer has after `ms`, the largest share that was queued, and the share of the other values that it has second copies of */
   async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 30_000, latency = 1 }): Promise<{ arrived: number, queued: number, copied: number }> {
     const cluster = new CalmCluster(1)
     const [first, newcomer] = cluster.nodes
     const groupsAt = (node: SimNode): Array<GroupHandle<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
     const [given, taken] = [groupsAt(first), groupsAt(newcomer)]
-    cluster.start(first)
+    startWithoutSeeds(first)
     await cluster.run(SETTLED)
     const keys = keysUpTo(values / groups)
     for (const group of given) await cluster.done(group.getMany(keys))
@@ -190,13 +193,48 @@ describe('a member that is joined by another', () => {
     const [first, ofHot, ...ofCold] = cluster.nodes
     const cold = ofCold.flatMap(node => keysOf(node, 50))
     const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
-    cluster.start(first)
-    // the others join between two of this member's dials: if both sides dial, a connection closes, and the contact ends with it
-    await cluster.run(SETTLED + 400)
+    startWithoutSeeds(first)
+    await cluster.run(SETTLED)
     for (const keys of [cold, keysOf(ofHot, 6_000)]) await cluster.done(group.getMany(keys))
     cluster.start(ofHot, ...ofCold)
     await cluster.run(9_000)
     expect(cold.filter(key => group.peek(key) === key)).to.have.length(400)
+  })
+
+  it('hurries once contact with the new owner has broken, so that the next join loses nothing', async () => {
+    const cluster = new CalmCluster(1)
+    const [first, newcomer, next] = cluster.nodes
+    const loaded: string[] = []
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => loaded.push(key) })) as [GroupHandle<number>, GroupHandle<number>]
+    const keys = keysUpTo(10_000)
+    startWithoutSeeds(first)
+    await cluster.run(SETTLED)
+    await cluster.done(group.getMany(keys))
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => taken.stats().items > 2_500)
+    await cluster.run(100)
+    first.transport.connectionTo(newcomer.id)?.abort()
+    await cluster.run(2_000)
+    cluster.start(next)
+    await cluster.run(SETTLED)
+    await cluster.done(group.getMany(keys))
+    expect(loaded.length - keys.length, 'values loaded again').to.equal(0)
+  })
+
+  it('does not hurry for a broken contact under which no value waits', async () => {
+    const cluster = new CalmCluster(1)
+    const [first, newcomer, next] = cluster.nodes
+    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
+    startWithoutSeeds(first)
+    await cluster.run(SETTLED)
+    await cluster.done(group.getMany(keysUpTo(10_000)))
+    cluster.start(newcomer)
+    await cluster.run(30_000, () => first.lastHandOver !== undefined)
+    first.transport.connectionTo(newcomer.id)?.abort()
+    await cluster.run(500)
+    cluster.start(next)
+    await cluster.run(2_500)
+    expect(first.core.replicator.isPending).to.equal(true)
   })
 
   it('does not count expired values as offered', async () => {
