@@ -38,6 +38,8 @@ import type { Removal, Replacement } from '../wire/removal.js'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
 const SETTLE_LOOK = 10
+/** The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone" before its patience ends (membership/reach.ts), or it waits for a lease. */
+const FORMER_PATIENCE = 200
 
 export interface RingCoreInit extends RosterInit {
   self: MemberRecord
@@ -274,9 +276,17 @@ export class RingCore {
     this.#init.onRing()
   }
 
-  /** Probes a member on behalf of another one that cannot hear it. A peer that is no member here is not probed. */
+  /**
+   * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and starts again with its id and address; 2. the asker has
+   * heard of neither, and a firewall refuses it; 3. the asker would take it for dead, and finish a removal without it.
+   */
   async #probe (id: string): Promise<Probed> {
-    return this.view.get(id) === undefined ? 'gone' : this.network.hears(id, this.#init.probeTimeout)
+    const { network: { dialler }, probeTimeout } = this.#init
+    if (this.view.get(id) !== undefined) return this.network.hears(id, probeTimeout)
+    if (!this.network.hasMet(id) || this.roster.isExcluded(id)) return 'gone'
+    const heard = await this.network.hears(id, Math.min(probeTimeout, FORMER_PATIENCE))
+    // a container's address vanishes with it, and refuses nothing
+    return dialler.isConnected(this.network.peer(id).peerId) ? heard : 'gone'
   }
 
   #group (name: string): GroupServer {

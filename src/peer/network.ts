@@ -120,6 +120,11 @@ export class Network implements Others {
     return this.#peers.get(id) ?? this.#add(id, who)
   }
 
+  /** Whether this node remembers that it has reached a process, or was reached by it. */
+  hasMet (id: string): boolean {
+    return this.#peers.get(id)?.wasMet === true
+  }
+
   /**
    * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A peer that this node has given up for a while
    * is pinged all the same: 1. several members cut it off, for a removal that it did not confirm; 2. it is well, and connected; 3. if none of them asked it,
@@ -155,7 +160,7 @@ export class Network implements Others {
       random,
       others,
       onApart,
-      hasMet: id => this.peer(id).wasMet,
+      hasMet: id => this.hasMet(id),
       transport: {
         connect: id => dialler.tryConnect(this.peer(id).peerId),
         isConnected: id => dialler.isConnected(this.peer(id).peerId),

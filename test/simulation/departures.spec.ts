@@ -69,6 +69,23 @@ describe('a removal', () => {
     expect(going.group.peek(key)).to.equal(undefined)
   })
 
+  it('holds at a member that has restarted at its address behind a firewall, of which only a third one saw the goodbye', async () => {
+    const { cluster, owner, third, going, key } = await start()
+    const { network } = owner
+    network.separate(owner.id, going.id, 'refuses')
+    owner.transport.connectionTo(going.id)?.abort()
+    await cluster.run(SETTLED)
+    owner.membership.hear = () => {}
+    await cluster.done(going.leave())
+    const again = cluster.another(going)
+    again.start([])
+    await cluster.done(again.group.set(key, { key, version: 0, source: 0 }))
+    await cluster.run(MOMENT, () => !third.core.view.has(going.id))
+    expect([owner, third].map(({ core }) => core.view.has(going.id))).to.deep.equal([true, false])
+    await cluster.done(owner.group.remove(key))
+    expect(again.group.peek(key)).to.equal(undefined)
+  })
+
   it('reaches a member that serves copies after its goodbye, as earlier releases do', async () => {
     const { cluster, owner, going, key } = await start()
     await cluster.done(going.membership.leave())
@@ -77,5 +94,29 @@ describe('a removal', () => {
     expect(going.group.peek(key)).not.to.equal(undefined)
     await cluster.done(owner.group.remove(key))
     expect(going.group.peek(key)).to.equal(undefined)
+  })
+})
+
+describe('a member that is asked about a former one', () => {
+  it('calls it gone where its address has vanished, and sooner than a probe of a member ends', async () => {
+    const story = await start()
+    const { cluster, owner, third, going } = story
+    await cluster.done(going.leave())
+    await vanish(story)
+    expect(await cluster.done(owner.core.network.pingBy(third.id, going.id, 230))).to.equal('gone')
+  })
+
+  it('calls it gone if the user has removed it', async () => {
+    const { cluster, owner, third, going } = await start()
+    third.core.roster.exclude(going.id)
+    third.core.roster.drop(going.id, 'leave')
+    expect(await cluster.done(owner.core.network.pingBy(third.id, going.id, 1_000))).to.equal('gone')
+  })
+
+  it('dials no process that it has never met', async () => {
+    const { cluster, owner, third } = await start()
+    const stranger = cluster.nodes[3]
+    stranger.start([])
+    expect(await cluster.done(owner.core.network.pingBy(third.id, stranger.id, 1_000))).to.equal('gone')
   })
 })

@@ -33,6 +33,7 @@ export class CalmCluster {
   readonly origin: Origin
   readonly #scheduler = new Scheduler()
   readonly #network: SimNetwork
+  readonly #newNode: (id: string, i: number) => SimNode
 
   constructor (seed: number, options: SimNodeInit['options'] = {}, makers?: SimNodeInit['makers'], isUnnamed = false, places: readonly Place[] = IDS.map(() => ({})), hasFolder = false) {
     const scheduler = this.#scheduler
@@ -42,8 +43,8 @@ export class CalmCluster {
     const trace = new Trace(false, () => scheduler.now)
     const origin = this.origin = new Origin({ random, stamp: () => ++last, now: () => scheduler.now, failing: 0, slow: 0, hanging: 0, trace, onLoad: () => {}, onPrevious: () => {} })
     const machine = hasFolder ? new SimMachine(() => scheduler.now) : undefined
-    const node = (id: string, i: number): SimNode => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing: TIMINGS.lan, random, skew: () => 0, trace, place: places[i] ?? {}, machine })
-    this.nodes = ALL_IDS.slice(0, places.length).map(node) as unknown as CalmCluster['nodes']
+    this.#newNode = (id, i) => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing: TIMINGS.lan, random, skew: () => 0, trace, place: places[i] ?? {}, machine })
+    this.nodes = ALL_IDS.slice(0, places.length).map(this.#newNode) as unknown as CalmCluster['nodes']
   }
 
   get now (): number {
@@ -58,6 +59,11 @@ export class CalmCluster {
   /** Starts these; each knows of all that there may be. */
   start (...nodes: readonly SimNode[]): void {
     for (const node of nodes) node.start(this.nodes.map(({ id }) => id))
+  }
+
+  /** Returns a new process with the id and the name of one of the nodes. It has not started. */
+  another (node: SimNode): SimNode {
+    return this.#newNode(node.id, this.nodes.indexOf(node))
   }
 
   /** Lets so many milliseconds pass, or fewer. */
