@@ -1,4 +1,4 @@
-// Caches that nobody gave a cluster name, of one application and of several.
+// Caches that nobody gave a cluster name, of one application and of several. Needs the build.
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
@@ -28,20 +28,20 @@ describe('an application without a cluster name', function () {
     await mkdir(own, { recursive: true })
     await symlink(join(ROOT, 'node_modules'), join(own, 'node_modules')).catch(() => {})
     // another process of the same package may be reading what is there
-    const main = `${randomUUID()}.ts`
+    const main = `${randomUUID()}.js`
     if (!existsSync(join(own, 'package.json'))) writeFileSync(join(own, 'package.json'), JSON.stringify({ name: application, type: 'module' }))
-    await writeFile(join(own, main), `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'src/index.ts'))}\n${code}`)
-    const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', main], { cwd: own, timeout: 100_000 })
+    await writeFile(join(own, main), `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'dist/index.js'))}\n${code}`)
+    const { stdout } = await promisify(execFile)(process.execPath, [main], { cwd: own, timeout: 100_000 })
     return JSON.parse(stdout) as T
   }
 
   /** Whom a process of a package met, its users, and of what it was warned. It goes when it has met another one, or was warned. */
   async function run (application: string, seed: string, options = ''): Promise<{ members: number, users: string[], warnings: string[] }> {
     return print(application, `
-      const warnings: string[] = []
+      const warnings = []
       process.on('warning', ({ message }) => { if (message.includes('cluster')) warnings.push(message) })
       const cache = await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(seed)}])]${options} })
-      const group = cache.group<string>('users', { load: async key => key + ' of ${application}' })
+      const group = cache.group('users', { load: async key => key + ' of ${application}' })
       while (cache.members.length < 2 && warnings.length === 0) await new Promise(resolve => setTimeout(resolve, 5))
       const users = await group.getMany(Array.from({ length: 20 }, (_, i) => String(i)))
       console.log(JSON.stringify({ members: cache.members.length, users, warnings }))

@@ -1,4 +1,4 @@
-// What a process is warned of when nobody asks for a log.
+// What a process is warned of when nobody asks for a log. Needs the build.
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
@@ -7,7 +7,7 @@ import { Lan, obstacle } from '../support/namespaces.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { leaveOut } from '../support/leave-out.js'
 
-const INDEX = new URL('../../src/index.ts', import.meta.url).href
+const INDEX = new URL('../../dist/index.js', import.meta.url).href
 
 /** The codes and texts of the warnings, with flags of those that are shown, of a process that starts a node twice and waits for `expected` warnings, where it expects some. */
 async function warningsOf (options: string, { expected = 0, prefix = [] as string[], flags = [] as string[] } = {}): Promise<string[]> {
@@ -21,7 +21,7 @@ async function warningsOf (options: string, { expected = 0, prefix = [] as strin
     while (said.length < ${expected} && Date.now() < deadline) await new Promise(resolve => setTimeout(resolve, 5))
     await Promise.all(nodes.map(node => node.stop()))
     console.log(JSON.stringify(said))`
-  const [file = process.execPath, ...args] = [...prefix, process.execPath, ...flags, '--import', 'tsx', '--input-type=module', '-e', script]
+  const [file = process.execPath, ...args] = [...prefix, process.execPath, ...flags, '--input-type=module', '-e', script]
   const { stdout, stderr } = await promisify(execFile)(file, args, { timeout: 25_000 })
   const said = JSON.parse(stdout.trim().split('\n').at(-1) as string) as string[]
   // what Node is told not to show is an event all the same
