@@ -33,7 +33,7 @@ export interface RecipientInit {
   makeOffers: MakeOffers
   /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
   pace: () => number
-  /** Values wait for the member that the next change of the ring would cost, because contact with it has broken. */
+  /** Contact with the member has broken: this node would drop the values that wait for it if their keys moved again. */
   onRisk: () => void
   /** Reports the keys that were meant for a new owner, and which of them it has taken. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
   onGiven: (group: string, keys: readonly string[], taken: ReadonlySet<string>, isOver: boolean) => void
