@@ -2,6 +2,8 @@
 
 import { expect } from 'chai'
 import { sayGoodbye } from '../../src/cluster/ring-core.js'
+import { LEASE } from '../../src/constants.js'
+import { TIMINGS } from '../../src/membership/detector.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -11,8 +13,8 @@ const MOMENT = 100
 interface Story { cluster: CalmCluster, owner: SimNode, third: SimNode, going: SimNode, key: string }
 
 /** The member that will go has a copy of `key`. */
-async function start (): Promise<Story> {
-  const cluster = new CalmCluster(1)
+async function start (timing = TIMINGS.lan): Promise<Story> {
+  const cluster = new CalmCluster(1, {}, undefined, false, undefined, false, timing)
   const [owner, third, going] = cluster.nodes
   cluster.start(owner, third, going)
   await cluster.run(SETTLED)
@@ -56,6 +58,20 @@ describe('a removal', () => {
     story.going.stop()
     await vanish(story)
     expect(await timeOf(story, removing)).to.be.below(MOMENT)
+  })
+
+  it('does not wait out the lease of a former member whose address has vanished behind a firewall, with wan timing', async () => {
+    const story = await start(TIMINGS.wan)
+    const { cluster, owner, third, going, key } = story
+    owner.network.separate(owner.id, going.id, 'refuses')
+    owner.transport.connectionTo(going.id)?.abort()
+    await cluster.run(SETTLED)
+    await cluster.done(going.group.get(key))
+    await cluster.done(going.leave())
+    await cluster.run(MOMENT)
+    // the firewall goes on refusing the owner, which therefore asks the third member
+    cluster.cut([third], [going])
+    expect(await timeOf(story, owner.group.remove(key))).to.be.below(LEASE / 4)
   })
 
   it('holds at a member that has said goodbye, and does not notice that its connection is lost', async () => {

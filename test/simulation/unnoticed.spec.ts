@@ -221,6 +221,24 @@ describe('a member that is joined by another', () => {
     expect(loaded.length - keys.length, 'values loaded again').to.equal(0)
   })
 
+  it('hurries if contact with the new owner did not begin in time', async () => {
+    const cluster = new CalmCluster(1)
+    const [first, newcomer] = cluster.nodes
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>, GroupHandle<string>]
+    const keys = keysUpTo(8_000)
+    startWithoutSeeds(first)
+    await cluster.run(SETTLED)
+    await cluster.done(group.getMany(keys))
+    startWithoutSeeds(newcomer)
+    newcomer.freeze()
+    first.membership.hear(newcomer.id, newcomer.membership.self)
+    // too late for the contact to count, and too soon for the newcomer to be given up
+    await cluster.run(2_700)
+    newcomer.thaw('as it came')
+    await cluster.run(6_000)
+    expect(taken.stats().items).to.equal(keys.filter(key => first.core.view.owner(key) === newcomer.id).length).and.to.be.above(3_000)
+  })
+
   it('does not hurry for a broken contact under which no value waits', async () => {
     const cluster = new CalmCluster(1)
     const [first, newcomer, next] = cluster.nodes
