@@ -34,6 +34,8 @@ export interface HandOverLimits {
 const KEYS_PER_LOOK = 512
 /** A hand-over that pauses looks at keys this many times as fast as it may send them. So the queues grow, and fill the frames also where there are many groups. */
 const LOOK_AHEAD = 1.5
+/** Milliseconds after which a hand-over that pauses checks again whether its next value is at risk. */
+const RISK_CHECK = 100
 /** If the ring changes more often than this before a sweep ends, all second copies are sent again. */
 const MOST_RINGS = 16
 /** This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a frame, and they are still in the processor's cache. */
@@ -219,19 +221,22 @@ export class Replicator {
   /**
    * Calls `look` for each value, in batches, and sends what it has queued after each batch.
    *
-   * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause after a batch
+   * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause between two batches
    * @returns false = `isOver` ended it early
    */
-  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: Queue = 'copies', rest = () => pause(this.#init.clock, 1)): Promise<boolean> {
+  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: Queue = 'copies', rest: (next: KeyOfGroup) => Promise<void> = () => pause(this.#init.clock, 1)): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
     for (const value of values) {
+      if (looked === KEYS_PER_LOOK) {
+        this.#sendAll()
+        await rest(value)
+        while (!isOver() && [...this.#recipients.values()].some(to => to[queue] > MAX_WAITING && !to.isSilent)) await pause(clock, 1)
+        if (isOver()) return false
+        looked = 0
+      }
       look(value)
-      if (++looked % KEYS_PER_LOOK !== 0) continue
-      this.#sendAll()
-      await rest()
-      while (!isOver() && [...this.#recipients.values()].some(to => to[queue] > MAX_WAITING && !to.isSilent)) await pause(clock, 1)
-      if (isOver()) return false
+      looked++
     }
     this.#sendAll()
     return true
@@ -467,10 +472,15 @@ export class Replicator {
     for (const id of view.ids) if (byOwner.has(id)) void this.#keepInTouch(id)
     const owners = new Set<string>()
     // a look at all keys now would keep callers waiting, and the next change of the ring may make it useless
-    const rest = (): Promise<void> => {
-      const paced = KEYS_PER_LOOK * this.#pace() / LOOK_AHEAD / Math.max(1, owners.size)
-      const untilHurry = (handOver.gentle?.until ?? Infinity) - clock.now()
-      return pauseUnless(clock, Math.max(1, Math.min(paced, untilHurry)), over)
+    const rest = async (next: KeyOfGroup): Promise<void> => {
+      const begin = clock.now()
+      let left: number
+      do {
+        if (groups.get(next.group)?.memory.isAtRisk(next.key) === true) this.#hurry()
+        const paced = KEYS_PER_LOOK * this.#pace() / LOOK_AHEAD / Math.max(1, owners.size)
+        left = Math.min(begin + paced, handOver.gentle?.until ?? Infinity) - clock.now()
+        await pauseUnless(clock, Math.max(1, Math.min(left, RISK_CHECK)), over)
+      } while (left > RISK_CHECK && !signal.aborted)
     }
     handOver.left = handOver.open = 0
     if (handOver.reason !== 'stop') {

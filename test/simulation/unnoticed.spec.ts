@@ -201,42 +201,59 @@ describe('a member that is joined by another', () => {
     expect(cold.filter(key => group.peek(key) === key)).to.have.length(400)
   })
 
-  it('hurries once contact with the new owner has broken, so that the next join loses nothing', async () => {
+  /** Starts the first member with `count` values. `loadedAgain` lets a third member join, and counts the values that this has lost. */
+  async function filled (count: number): Promise<{ cluster: CalmCluster, arrived: () => number, loadedAgain: () => Promise<number> }> {
     const cluster = new CalmCluster(1)
-    const [first, newcomer, next] = cluster.nodes
-    const loaded: string[] = []
-    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => loaded.push(key) })) as [GroupHandle<number>, GroupHandle<number>]
-    const keys = keysUpTo(10_000)
+    const [first, , next] = cluster.nodes
+    let loads = 0
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: () => ++loads })) as [GroupHandle<number>, GroupHandle<number>]
+    const getAll = (): Promise<unknown> => cluster.done(group.getMany(keysUpTo(count)))
     startWithoutSeeds(first)
     await cluster.run(SETTLED)
-    await cluster.done(group.getMany(keys))
+    await getAll()
+    const loadedAgain = async (): Promise<number> => {
+      cluster.start(next)
+      await cluster.run(SETTLED)
+      await getAll()
+      return loads - count
+    }
+    return { cluster, arrived: () => taken.stats().items, loadedAgain }
+  }
+
+  it('hurries once contact with the new owner has broken, so that the next join loses nothing', async () => {
+    const { cluster, arrived, loadedAgain } = await filled(10_000)
+    const [first, newcomer] = cluster.nodes
     cluster.start(newcomer)
-    await cluster.run(SETTLED, () => taken.stats().items > 2_500)
+    await cluster.run(SETTLED, () => arrived() > 2_500)
     await cluster.run(100)
     first.transport.connectionTo(newcomer.id)?.abort()
     await cluster.run(2_000)
-    cluster.start(next)
-    await cluster.run(SETTLED)
-    await cluster.done(group.getMany(keys))
-    expect(loaded.length - keys.length, 'values loaded again').to.equal(0)
+    expect(await loadedAgain()).to.equal(0)
   })
 
-  it('hurries if contact with the new owner did not begin in time', async () => {
-    const cluster = new CalmCluster(1)
+  it('hurries at once if contact breaks while no value is queued', async () => {
+    const { cluster, arrived } = await filled(4_000)
     const [first, newcomer] = cluster.nodes
-    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>, GroupHandle<string>]
-    const keys = keysUpTo(8_000)
-    startWithoutSeeds(first)
-    await cluster.run(SETTLED)
-    await cluster.done(group.getMany(keys))
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => arrived() > 0)
+    await cluster.run(20)
+    expect(arrived()).to.be.below(1_000)
+    first.transport.connectionTo(newcomer.id)?.abort()
+    await cluster.run(800)
+    expect(arrived()).to.equal(keysUpTo(4_000).filter(key => first.core.view.owner(key) === newcomer.id).length)
+  })
+
+  it('hurries if contact with the new owner did not begin in time, also with the values that it sends again', async () => {
+    const { cluster, loadedAgain } = await filled(10_000)
+    const [first, newcomer] = cluster.nodes
     startWithoutSeeds(newcomer)
     newcomer.freeze()
     first.membership.hear(newcomer.id, newcomer.membership.self)
     // too late for the contact to count, and too soon for the newcomer to be given up
     await cluster.run(2_700)
     newcomer.thaw('as it came')
-    await cluster.run(6_000)
-    expect(taken.stats().items).to.equal(keys.filter(key => first.core.view.owner(key) === newcomer.id).length).and.to.be.above(3_000)
+    await cluster.run(3_000)
+    expect(await loadedAgain()).to.equal(0)
   })
 
   it('does not hurry for a broken contact under which no value waits', async () => {
