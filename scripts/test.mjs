@@ -35,7 +35,11 @@ const SETS = {
     mocha(QUICK, ['--fgrep', LONG])
     mocha(others)
   },
-  alone: () => { mocha(ALONE, [], 1) },
+  alone: () => {
+    // these specs start hundreds of processes and download nothing, and each would take 0.15 s to read the certificates
+    delete process.env.NODE_EXTRA_CA_CERTS
+    mocha(ALONE, [], 1)
+  },
   left: () => {
     mocha(QUICK, ['--fgrep', LONG])
     mocha([...others, FRAMEWORKS])

@@ -11,19 +11,22 @@ const MOST = 1_000
 const COMPARED = 150
 const TIMES = 2.5
 
-async function firstFailure (apply: Mutation['apply']): Promise<string | undefined> {
-  for (let seed = 0; seed < MOST; seed++) {
+async function firstFailure (apply: Mutation['apply'], from = 0): Promise<string | undefined> {
+  for (let seed = from; seed < from + MOST; seed++) {
     const undo = apply()
     const { failure } = await simulate(seed).finally(undo)
     // what fails anyway does not count
-    if (failure !== undefined && (await simulate(seed)).failure === undefined) return `after ${seed + 1} runs: ${failure.split('\n')[0]}`
+    if (failure !== undefined && (await simulate(seed)).failure === undefined) return `after ${seed - from + 1} runs: ${failure.split('\n')[0]}`
   }
   return undefined
 }
 
-async function wrongDeaths (): Promise<number> {
+/** May stop counting once it has `enough`. */
+type Count = (enough: number) => Promise<number>
+
+async function wrongDeaths (enough: number): Promise<number> {
   let sum = 0
-  for (let seed = 0; seed < COMPARED; seed++) sum += (await simulate(seed)).falsePositives
+  for (let seed = 0; seed < COMPARED && sum < enough; seed++) sum += (await simulate(seed)).falsePositives
   return sum
 }
 
@@ -32,27 +35,28 @@ async function suspicions (what: Adversity): Promise<number> {
   return suspected
 }
 
-const COUNTS: Readonly<Record<Exclude<Mutation['shows'], 'a failure'>, () => Promise<number>>> = {
+const COUNTS: Readonly<Record<Exclude<Mutation['shows'], 'a failure'>, Count>> = {
   'wrong deaths': wrongDeaths,
   'suspicions with loss': () => suspicions({ loss: 0.1, kind: 'datagram', isStalling: false }),
   'suspicions by one that stalls': () => suspicions({ latency: 100, loss: 0, kind: 'stream', isStalling: true })
 }
 
-const usual = new Map<() => Promise<number>, number>()
+const usual = new Map<Count, number>()
 
-async function increase (count: () => Promise<number>, apply: Mutation['apply']): Promise<string | undefined> {
-  const before = usual.get(count) ?? await count()
+async function increase (count: Count, apply: Mutation['apply']): Promise<string | undefined> {
+  const before = usual.get(count) ?? await count(Infinity)
   usual.set(count, before)
+  const enough = TIMES * Math.max(1, before)
   const undo = apply()
-  const after = await count().finally(undo)
-  return after >= TIMES * Math.max(1, before) ? `${after} instead of ${before}` : undefined
+  const after = await count(enough).finally(undo)
+  return after >= enough ? `${after} instead of ${before}` : undefined
 }
 
 describe('[long] the simulation of the membership finds out when', () => {
-  for (const { name, shows, apply } of MUTATIONS) {
+  for (const { name, shows, from, apply } of MUTATIONS) {
     it(name, async function () {
       this.timeout(0)
-      const found = shows === 'a failure' ? await firstFailure(apply) : await increase(COUNTS[shows], apply)
+      const found = shows === 'a failure' ? await firstFailure(apply, from) : await increase(COUNTS[shows], apply)
       if (found === undefined) throw new Error(`${name}: not found`)
       console.log(`      ${found}`)
     })

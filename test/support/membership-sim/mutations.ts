@@ -15,6 +15,8 @@ export interface Mutation {
    * messages lost or by a member that stalls.
    */
   shows: 'a failure' | 'wrong deaths' | 'suspicions with loss' | 'suspicions by one that stalls'
+  /** The first seed that is tried for a failure, where that saves many runs. @default 0 */
+  from?: number
   /** @returns what undoes it */
   apply: () => () => void
 }
@@ -57,6 +59,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'who is suspected is dead at once',
     shows: 'a failure',
+    from: 114,
     apply: () => patch(Suspicions, 'accuse', original => function (this: Suspicions, id, accuser, now) { return original.call(this, id, accuser, now - 60_000) })
   },
   { name: 'nobody is ever given up', shows: 'a failure', apply: () => patch(Suspicions, 'due', () => () => []) },

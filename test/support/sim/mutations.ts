@@ -42,7 +42,7 @@ export interface Mutation {
   kind?: PlanKind
   /** @default 'load' */
   makers?: Makers
-  /** The first seed that is tried, where that saves hundreds of runs. @default 0 */
+  /** The first seed that is tried, where that saves many runs. @default 0 */
   from?: number
   /** What finds it instead of runs from seeds, where these hardly ever do. @returns how often something went wrong */
   story?: () => Promise<number>
@@ -195,7 +195,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   // those who are less patient give up whom they have lost contact with before the lease ends, and drop its copies
   { name: 'copies are served without a lease', timing: 'wan', apply: () => patch(Entry<unknown>, 'isFresh', () => function (this: Entry<unknown>, now) { return now < this.freshUntil }) },
-  { name: 'nobody catches up', apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {})) },
+  { name: 'nobody catches up', from: 84, apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {})) },
   // who hears that it was given up asks as well, so that has to be out for two of these; and who catches up tells others that have not
   {
     name: 'peers are answered before one has caught up with them',
@@ -231,8 +231,8 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
   { name: 'values come back from a folder though a process was killed since', kind: 'restarts', from: 12, apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
   { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', from: 100, apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
-  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 176, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], removedAgo: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
-  { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 176, apply: () => patch(Removed, 'has', () => () => false) },
+  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 213, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], removedAgo: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
+  { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 213, apply: () => patch(Removed, 'has', () => () => false) },
   { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
   { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
   { name: 'a ttl stands still while nobody runs', kind: 'restarts', from: 93, apply: () => patch(SimMachine, 'moment', () => () => ({ time: 0, uptime: 0 })) },
