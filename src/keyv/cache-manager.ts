@@ -3,6 +3,8 @@
 /** The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs that once for all callers. A plain look-up has another stack. */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
+/** Node.js resumes promises in these. They stand before the functions that wait, such as RUNS_ONCE after `wrap()` has asked another store first. */
+const EVENT_LOOP = new Set<unknown>(['processTicksAndRejections', 'runNextTicks', 'listOnTimeout', 'processTimers', 'processImmediate'])
 /** When `wrap()` stores its value, RUNS_ONCE is the sixth of the functions that wait for a store's `set`. Other versions may need a few more. */
 const SET_FRAMES = 10
 /** Matches the expiry time, which Keyv puts last in a serialised value. */
@@ -17,7 +19,7 @@ const LONGER = 10
  * @returns false as well if a bundler has renamed the functions
  */
 export function isForWrap (get: (key: string) => unknown): boolean {
-  return callersOf(get, FRAMES)[FRAMES - 1] === RUNS_ONCE
+  return callersOf(get, FRAMES + EVENT_LOOP.size).filter(name => !EVENT_LOOP.has(name))[FRAMES - 1] === RUNS_ONCE
 }
 
 /**

@@ -29,6 +29,13 @@ function counted (ms: number): { make: () => Promise<number>, runs: number, most
   return count
 }
 
+/** Ways to run a task so that Node.js resumes its promises from within functions of its own, which then stand in the stack. */
+const TURNS: Readonly<Record<string, (task: () => void) => void>> = {
+  'in a tick, as for an HTTP request': task => { process.nextTick(task) },
+  'between two timers': task => { for (const each of [task, () => {}]) setTimeout(() => { process.nextTick(each) }, 1) },
+  'between two immediates': task => { for (const each of [task, () => {}]) setImmediate(() => { process.nextTick(each) }) }
+}
+
 describe('groupcache/keyv', () => {
   let cluster: TestCluster
   before(async () => { cluster = await createTestCluster(2) })
@@ -86,6 +93,26 @@ describe('groupcache/keyv', () => {
     await a?.clear()
     expect(await b?.wrap('k', make)).to.equal(2)
   })
+
+  for (const [when, schedule] of Object.entries(TURNS)) {
+    describe(`behind a store in memory, wrap() of cache-manager that is called ${when}`, () => {
+      const shared = (member: number): Keyv5 => new Keyv5({ store: store(member), namespace: when })
+      const wrapAt = (member: number, key: string, make: () => Promise<unknown>): Promise<unknown> => new Promise(resolve => {
+        schedule(() => { resolve(createCache({ stores: [new Keyv5(), shared(member)] }).wrap(key, make)) })
+      })
+      before(() => { for (const member of [0, 1]) store(member) })
+
+      it('runs once for the cluster', async () => {
+        const { make } = counted(50)
+        expect(await Promise.all([0, 1].map(member => wrapAt(member, 'once', make)))).to.deep.equal([1, 1])
+      })
+
+      it('does not share what it began to make before the key was removed', async () => {
+        expect(await wrapAt(0, 'removed', () => shared(1).delete('removed').then(() => 'old'))).to.equal('old')
+        expect(await shared(1).get('removed')).to.equal(undefined)
+      })
+    })
+  }
 
   it('has what cache-manager does with many keys, with times, and with all of them, at each member', async () => {
     const [a, b] = [0, 1].map(member => createCache({ stores: [new Keyv5({ store: store(member), namespace: 'manager' })] })) as [ReturnType<typeof createCache>, ReturnType<typeof createCache>]
