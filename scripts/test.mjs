@@ -36,12 +36,13 @@ const SETS = {
     mocha(others)
   },
   alone: () => {
-    // these specs start hundreds of processes and download nothing, and each would take 0.15 s to read the certificates
+    // these specs start hundreds of processes and download nothing, and reading the certificates takes Node.js longer than the rest of its start
     delete process.env.NODE_EXTRA_CA_CERTS
     mocha(ALONE, [], 1)
   },
+  simulated: () => { mocha(['simulation'], ['--fgrep', LONG]) },
   left: () => {
-    mocha(QUICK, ['--fgrep', LONG])
+    mocha(QUICK.filter(name => name !== 'simulation'), ['--fgrep', LONG])
     mocha([...others, FRAMEWORKS])
     SETS.alone()
   },
@@ -54,7 +55,8 @@ const USAGE = `node scripts/test.mjs [--jobs N] [--part K/N] [--short] [what]
   quick       every layer, in some two minutes on two cores; what npm test runs
   rest        what that leaves out and may run beside other work, without ${FRAMEWORKS}
   alone       ${ALONE.join(' and ')}, for a quiet machine
-  left        all that quick leaves out
+  simulated   the simulations marked ${LONG}
+  left        all that quick and simulated leave out
   all         everything; npm run test:all
   FOLDER...   some of ${folders.join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows

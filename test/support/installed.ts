@@ -8,8 +8,19 @@ import { promisify } from 'node:util'
 import { ROOT } from './documents.js'
 
 export const execute = promisify(execFile)
-/** Milliseconds. With a full cache of npm's it takes some seconds, without one a minute. */
+/** Milliseconds. With a full cache it takes some seconds, without one a minute. */
 const PATIENCE = 240_000
+/** pnpm lays the packages out as npm does, in a tenth of the time once it has them. install.spec.ts and the examples install with npm. */
+const INSTALL = ['--yes', 'pnpm@12', 'add', '--ignore-scripts', '--prefer-offline', '--config.node-linker=hoisted', '--store-dir', join(ROOT, 'node_modules/.cache/pnpm')]
+
+/** A process packs the project once. */
+let tarball: Promise<Buffer> | undefined
+
+async function pack (folder: string): Promise<Buffer> {
+  const { version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as { version: string }
+  await execute('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: ROOT, timeout: PATIENCE })
+  return readFile(join(folder, `groupcache-${version}.tgz`))
+}
 
 /** Whether npm has a registry to ask. */
 export async function hasRegistry (): Promise<boolean> {
@@ -26,10 +37,9 @@ export class Folder {
   /** @param packages - as npm takes them; scripts of theirs do not run */
   static async with (...packages: string[]): Promise<Folder> {
     const folder = new Folder(await mkdtemp(join(tmpdir(), 'groupcache-')))
-    const { version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as { version: string }
     await folder.write({ 'package.json': '{ "name": "installed", "private": true, "type": "module" }' })
-    await execute('npm', ['pack', '--ignore-scripts', '--pack-destination', folder.path], { cwd: ROOT, timeout: PATIENCE })
-    await execute('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', `./groupcache-${version}.tgz`, ...packages], { cwd: folder.path, timeout: PATIENCE })
+    await writeFile(join(folder.path, 'groupcache.tgz'), await (tarball ??= pack(folder.path)))
+    await execute('npx', [...INSTALL, './groupcache.tgz', ...packages], { cwd: folder.path, timeout: PATIENCE })
     return folder
   }
 
