@@ -7,6 +7,7 @@ import { valuesOfMember } from '../../../src/folder/of-member.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { GroupHandle } from '../../../src/group/group-handle.js'
 import { groupSettings } from '../../../src/group/settings.js'
+import { isPresent } from '../../../src/membership/member-record.js'
 import { Membership } from '../../../src/membership/membership.js'
 import { SimClock } from './sim-clock.js'
 import { SimTransport, peerIdOf } from './sim-transport.js'
@@ -127,6 +128,10 @@ export class SimNode implements Host {
       makeOffers: (other, offers, onTaken, signal) => this.transport.offer(other, offers, onTaken, signal),
       strangers: () => this.membership.strangers,
       onNameChecked: () => {},
+      onReadmitted: other => {
+        const member = this.membership.get(other)
+        if (member !== undefined && isPresent(member)) this.core.roster.apply({ kind: 'join', member })
+      },
       onHandOver: ({ reason, offered, taken, isDone }) => {
         this.mostQueued = Math.max(this.mostQueued, offered - taken)
         if (!isDone) return
