@@ -278,7 +278,7 @@ export class RingCore {
 
   /**
    * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and starts again with its id and address; 2. the asker has
-   * heard of neither, and a firewall refuses it; 3. the asker would take it for dead, and finish a removal without it. A process that takes longer than FORMER_PATIENCE to connect is still missed.
+   * heard of neither, and a firewall refuses it; 3. the asker would take it for dead, and finish a removal without it. This node misses a process that takes longer than FORMER_PATIENCE to connect.
    */
   async #probe (id: string): Promise<Probed> {
     const { network: { dialler }, probeTimeout } = this.#init

@@ -39,7 +39,9 @@ export class Folder {
     const folder = new Folder(await mkdtemp(join(tmpdir(), 'groupcache-')))
     await folder.write({ 'package.json': '{ "name": "installed", "private": true, "type": "module" }' })
     await writeFile(join(folder.path, 'groupcache.tgz'), await (tarball ??= pack(folder.path)))
-    await execute('npx', [...INSTALL, './groupcache.tgz', ...packages], { cwd: folder.path, timeout: PATIENCE })
+    // where `npx -p … -c …` runs the tests, this npx would take those options for its own
+    const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
+    await execute('npx', [...INSTALL, './groupcache.tgz', ...packages], { cwd: folder.path, env, timeout: PATIENCE })
     return folder
   }
 
