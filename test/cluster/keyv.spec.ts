@@ -1,5 +1,6 @@
 // One cache behind Keyv 5 and 6 and cache-manager, each instance at another member.
 
+import { createHook } from 'node:async_hooks'
 import { createCache } from 'cache-manager'
 import { expect } from 'chai'
 import { once } from 'node:events'
@@ -33,7 +34,12 @@ function counted (ms: number): { make: () => Promise<number>, runs: number, most
 const TURNS: Readonly<Record<string, (task: () => void) => void>> = {
   'in a tick, as for an HTTP request': task => { process.nextTick(task) },
   'between two timers': task => { for (const each of [task, () => {}]) setTimeout(() => { process.nextTick(each) }, 1) },
-  'between two immediates': task => { for (const each of [task, () => {}]) setImmediate(() => { process.nextTick(each) }) }
+  'between two immediates': task => { for (const each of [task, () => {}]) setImmediate(() => { process.nextTick(each) }) },
+  // Node.js then calls into the event loop through one more function
+  'between two immediates, while async hooks are on': task => {
+    const hook = createHook({ before () {} }).enable()
+    for (const each of [task, () => { hook.disable() }]) setImmediate(() => { process.nextTick(each) })
+  }
 }
 
 describe('groupcache/keyv', () => {
@@ -113,6 +119,20 @@ describe('groupcache/keyv', () => {
       })
     })
   }
+
+  it('leaves a stack trace formatter in place that a tracing agent keeps behind an accessor', async () => {
+    const original = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace') as PropertyDescriptor
+    let formatter: unknown = () => 'formatted by the application'
+    Object.defineProperty(Error, 'prepareStackTrace', { configurable: true, get: () => formatter, set: value => { formatter = value } })
+    try {
+      const { make } = counted(50)
+      const caches = [0, 1].map(member => createCache({ stores: [new Keyv5({ store: store(member), namespace: 'traced' })] }))
+      expect(await Promise.all(caches.map(cache => cache.wrap('k', make)))).to.deep.equal([1, 1])
+      expect(new Error('any').stack).to.equal('formatted by the application')
+    } finally {
+      Object.defineProperty(Error, 'prepareStackTrace', original)
+    }
+  })
 
   it('has what cache-manager does with many keys, with times, and with all of them, at each member', async () => {
     const [a, b] = [0, 1].map(member => createCache({ stores: [new Keyv5({ store: store(member), namespace: 'manager' })] })) as [ReturnType<typeof createCache>, ReturnType<typeof createCache>]
