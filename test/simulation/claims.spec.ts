@@ -1,15 +1,13 @@
 // In virtual time: a claim that waits when a stream breaks, or the ring changes, holds up nobody, and is nobody's twice.
 
 import { expect } from 'chai'
-import { ConnectionLostError } from '../../src/errors.js'
-import { Claims } from '../../src/group/claims.js'
-import { all, patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
+import { breakStreams, loseClaimMessages } from '../support/sim/lost-messages.js'
 import type { Claim } from '../../src/index.js'
 import type { Versioned } from '../support/sim/origin.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
-const SEED = 79
+const SEED = 1
 const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`)
 /** Until all know of each other. */
 const WARM_UP = 4_000
@@ -32,7 +30,7 @@ describe('a claim that waits for another one, in virtual time', () => {
     const claim = await cluster.done(claimed(first, key))
     const next = claimed(second, key)
     await cluster.run(MOMENT)
-    owner.core.network.peer(second.id).endStreams(new ConnectionLostError('the cable was cut'))
+    breakStreams(owner, second)
     await cluster.run(MOMENT)
     claim.release()
     const releasedAt = cluster.now
@@ -47,25 +45,13 @@ describe('a claim that waits for another one, in virtual time', () => {
       cluster.start(owner, first, second)
       await cluster.run(WARM_UP)
       const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
-      let lost = 0
-      const restore = patch(Claims<unknown>, 'grant', grant => async function (this: Claims<unknown>, key, holder, stream, number) {
-        const id = await grant.call(this, key, holder, stream, number)
-        if (holder === first.id && lost < losses) {
-          lost++
-          owner.core.network.peer(holder).endStreams(new ConnectionLostError('the cable was cut'))
-        }
-        return id
-      })
-      try {
-        const claim = await cluster.done(claimed(first, key))
-        claim.release()
-        const releasedAt = cluster.now
-        await cluster.done(claimed(second, key))
-        expect(lost).to.equal(losses)
-        expect(cluster.now - releasedAt).to.be.at.most(losses * MOMENT)
-      } finally {
-        restore()
-      }
+      const left = loseClaimMessages(owner, first, { answers: losses })
+      const claim = await cluster.done(claimed(first, key))
+      claim.release()
+      const releasedAt = cluster.now
+      await cluster.done(claimed(second, key))
+      expect(left.answers).to.equal(0)
+      expect(cluster.now - releasedAt).to.be.at.most(losses * MOMENT)
     })
   }
 
@@ -75,27 +61,14 @@ describe('a claim that waits for another one, in virtual time', () => {
     cluster.start(owner, first, second)
     await cluster.run(WARM_UP)
     const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
-    const lost = { requests: 0, ends: 0 }
-    const isLost = (what: keyof typeof lost, holder: string): boolean => {
-      if (holder !== first.id || lost[what] === 2) return false
-      lost[what]++
-      owner.core.network.peer(holder).endStreams(new ConnectionLostError('the cable was cut'))
-      return true
-    }
-    const restore = all(
-      patch(Claims<unknown>, 'grant', grant => async function (this: Claims<unknown>, key, holder, stream, number) { return isLost('requests', holder) ? 0 : await grant.call(this, key, holder, stream, number) }),
-      patch(Claims<unknown>, 'settle', settle => function (this: Claims<unknown>, id, holder, made) { return !isLost('ends', holder) && settle.call(this, id, holder, made) })
-    )
-    try {
-      (await cluster.done(claimed(first, key))).release()
-      await cluster.run(WARM_UP, () => lost.ends === 2)
-      const lostAt = cluster.now
-      await cluster.done(claimed(second, key))
-      expect(lost).to.deep.equal({ requests: 2, ends: 2 })
-      expect(cluster.now - lostAt).to.be.at.most(4 * MOMENT)
-    } finally {
-      restore()
-    }
+    const left = loseClaimMessages(owner, first, { requests: 2, results: 2 })
+    const claim = await cluster.done(claimed(first, key))
+    claim.release()
+    await cluster.run(WARM_UP, () => left.results === 0)
+    const lostAt = cluster.now
+    await cluster.done(claimed(second, key))
+    expect(left).to.include({ requests: 0, results: 0 })
+    expect(cluster.now - lostAt).to.be.at.most(4 * MOMENT)
   })
 
   it('is given by the new owner of the key, to one at a time', async () => {

@@ -1,7 +1,6 @@
 // In virtual time: no removal waits for a member that has stopped, and a member that stops answers with nothing that was removed.
 
 import { expect } from 'chai'
-import { sayGoodbye } from '../../src/cluster/ring-core.js'
 import { LEASE } from '../../src/constants.js'
 import { TIMINGS } from '../../src/membership/detector.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
@@ -53,7 +52,7 @@ describe('a removal', () => {
 
   it('nor for one that stops while it is being told', async () => {
     const story = await start()
-    await story.cluster.done(sayGoodbye(story.going))
+    await story.cluster.done(story.going.sayGoodbye())
     const removing = story.owner.group.remove(story.key)
     story.going.stop()
     await vanish(story)
@@ -76,7 +75,7 @@ describe('a removal', () => {
 
   it('holds at a member that has said goodbye, and does not notice that its connection is lost', async () => {
     const { cluster, owner, going, key } = await start()
-    await cluster.done(sayGoodbye(going))
+    await cluster.done(going.sayGoodbye())
     await cluster.run(MOMENT)
     await cluster.done(going.group.get(key))
     cluster.cut([owner], [going])

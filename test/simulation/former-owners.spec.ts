@@ -1,7 +1,6 @@
 // In virtual time: a member that stops is asked for its values for as long as it answers, and no get waits for it after its goodbye.
 
 import { expect } from 'chai'
-import { sayGoodbye } from '../../src/cluster/ring-core.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -29,7 +28,7 @@ async function withdrawn (): Promise<Withdrawn> {
 
 /** It says goodbye, and its address answers nothing any more, as that of a container which was taken away. */
 async function vanish ({ cluster, staying, leaving }: Withdrawn): Promise<void> {
-  await cluster.done(sayGoodbye(leaving))
+  await cluster.done(leaving.sayGoodbye())
   cluster.cut([staying], [leaving])
   leaving.stop()
   expect(staying.core.view.has(leaving.id)).to.equal(false)

@@ -1,10 +1,10 @@
 // In virtual time: with second copies, what a process had that is killed is answered by the next in line, and loaded by nobody.
 
 import { expect } from 'chai'
-import { Recipient } from '../../src/cluster/recipient.js'
 import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
+import { SimTransport } from '../support/sim/sim-transport.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
 const SEEDS = 3
@@ -91,9 +91,9 @@ describe('with second copies, what a killed process had', () => {
     await cluster.done(caller.group.remove('another'))
     await cluster.run(REMOVALS_KEPT_FOR)
     let sent = 0
-    const restore = patch(Recipient, 'send', send => function (this: Recipient) {
-      if (this.id === leaving.id) sent++
-      return send.call(this)
+    const restore = patch(SimTransport, 'openStream', openStream => function (this: SimTransport, peer, ...rest) {
+      if (peer.toString() === leaving.id) sent++
+      return openStream.call(this, peer, ...rest)
     })
     await cluster.run(SETTLED).finally(restore)
     await cluster.done(caller.group.remove('one more'))

@@ -1,12 +1,10 @@
 // In virtual time: callers do not wait for members that come and go.
 
 import { expect } from 'chai'
-import { CONTACT_EXPECTED } from '../../src/cache/lease.js'
-import { GENTLE_FOR } from '../../src/cluster/replicator.js'
-import { handOver } from '../../src/cluster/ring-core.js'
 import { HAND_OVER_DELAY } from '../../src/constants.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import type { GroupHandle } from '../../src/group/group-handle.js'
+import { CONTACT_EXPECTED, GENTLE_FOR } from '../support/sim/internals.js'
+import type { Group } from '../../src/index.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
 const keysUpTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
@@ -98,7 +96,7 @@ describe('a member that stops', () => {
     const keys = keysUpTo(8_000).filter(key => going.core.view.owner(key) === going.id)
     await cluster.done(other.group.getMany(keys))
     const begin = cluster.now
-    const leaving = handOver(going, { timeout: 5_000, maxBytes: Infinity })
+    const leaving = going.handOver()
     await cluster.run(HAND_OVER_DELAY / 2)
     await cluster.done(other.core.network.peer(going.id).fetch(going.group.name, keys[0] as string, 'get'))
     await cluster.done(leaving)
@@ -117,7 +115,7 @@ describe('a member that stops', () => {
     await cluster.run(SETTLED)
     const keys = keysUpTo(2_000).filter(key => going.core.view.owner(key) === going.id)
     await cluster.done(other.group.getMany(keys))
-    const leaving = handOver(going, { timeout, maxBytes: Infinity })
+    const leaving = going.handOver(timeout)
     await cluster.run(HAND_OVER_DELAY)
     const { items } = other.group.stats()
     await cluster.done(leaving)
@@ -142,7 +140,7 @@ describe('a member that is joined by another', () => {
   async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 30_000, latency = 1 }): Promise<{ arrived: number, queued: number, copied: number }> {
     const cluster = new CalmCluster(1)
     const [first, newcomer] = cluster.nodes
-    const groupsAt = (node: SimNode): Array<GroupHandle<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
+    const groupsAt = (node: SimNode): Array<Group<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
     const [given, taken] = [groupsAt(first), groupsAt(newcomer)]
     startWithoutSeeds(first)
     await cluster.run(SETTLED)
@@ -192,7 +190,7 @@ describe('a member that is joined by another', () => {
     const keysOf = ({ id }: SimNode, count: number): string[] => all.filter(key => trial.nodes[0].core.view.owner(key) === id).slice(0, count)
     const [first, ofHot, ...ofCold] = cluster.nodes
     const cold = ofCold.flatMap(node => keysOf(node, 50))
-    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
+    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [Group<string>]
     startWithoutSeeds(first)
     await cluster.run(SETTLED)
     for (const keys of [cold, keysOf(ofHot, 6_000)]) await cluster.done(group.getMany(keys))
@@ -206,7 +204,7 @@ describe('a member that is joined by another', () => {
     const cluster = new CalmCluster(1)
     const [first, , next] = cluster.nodes
     let loads = 0
-    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: () => ++loads })) as [GroupHandle<number>, GroupHandle<number>]
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: () => ++loads })) as [Group<number>, Group<number>]
     const getAll = (): Promise<unknown> => cluster.done(group.getMany(keysUpTo(count)))
     startWithoutSeeds(first)
     await cluster.run(SETTLED)
@@ -259,7 +257,7 @@ describe('a member that is joined by another', () => {
   it('does not hurry for a broken contact under which no value waits', async () => {
     const cluster = new CalmCluster(1)
     const [first, newcomer, next] = cluster.nodes
-    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [GroupHandle<string>]
+    const [group] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: key => key })) as [Group<string>]
     startWithoutSeeds(first)
     await cluster.run(SETTLED)
     await cluster.done(group.getMany(keysUpTo(10_000)))
@@ -275,7 +273,7 @@ describe('a member that is joined by another', () => {
   it('does not count expired values as offered', async () => {
     const cluster = new CalmCluster(1)
     const [first, newcomer, next] = cluster.nodes
-    const [group, taken] = cluster.nodes.map(node => node.addGroup('brief', { ttl: 20_000, load: key => key })) as [GroupHandle<string>, GroupHandle<string>]
+    const [group, taken] = cluster.nodes.map(node => node.addGroup('brief', { ttl: 20_000, load: key => key })) as [Group<string>, Group<string>]
     cluster.start(first)
     await cluster.run(SETTLED)
     const expired = keysUpTo(8_000)

@@ -1,26 +1,10 @@
 // Safeguards, each taken out in turn: what a simulation that does not find it missing is worth nothing.
 
-import { Entry } from '../../../src/cache/entry.js'
-import { GroupMemory } from '../../../src/cache/group-memory.js'
-import { EntryStore } from '../../../src/cache/entry-store.js'
-import { Bond, MovedLease } from '../../../src/cache/lease.js'
-import { Announcer } from '../../../src/coherence/announcer.js'
-import { CatchUp } from '../../../src/coherence/catch-up.js'
-import { Coherence } from '../../../src/coherence/coherence.js'
-import { Coordinator } from '../../../src/coherence/coordinator.js'
-import { RecentRemovals } from '../../../src/coherence/removal-memory.js'
-import { Standing } from '../../../src/coherence/standing.js'
-import { Heard, TakeOverCheck } from '../../../src/coherence/take-over-check.js'
-import { Flight, Flights } from '../../../src/flight/flights.js'
-import { KeptValues, isLeft } from '../../../src/folder/kept-values.js'
-import { SealedWriter } from '../../../src/folder/sealed-file.js'
-import { Judge, Removed } from '../../../src/folder/lives.js'
-import { CacheGroup } from '../../../src/group/cache-group.js'
-import { Claims } from '../../../src/group/claims.js'
-import { OwnLoads } from '../../../src/group/own-loads.js'
-import { Reach } from '../../../src/membership/reach.js'
-import { Network, Peer } from '../../../src/peer/network.js'
-import { Relay } from '../../../src/peer/relay.js'
+import {
+  Announcer, Bond, CacheGroup, CatchUp, Claims, Coherence, Coordinator, Entry, EntryStore, FORGET, Flight, Flights,
+  GroupMemory, Heard, Judge, KeptValues, MovedLease, Network, OwnLoads, Peer, Reach, RecentRemovals, Relay, Removed,
+  SealedWriter, Standing, TakeOverCheck, isLeft
+} from './internals.js'
 import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
@@ -30,7 +14,6 @@ import { oldFromLastToHear } from './last-to-hear.js'
 import { oldAfterLateClear } from './late-clear.js'
 import { oldBesideUnmet } from './never-met.js'
 import { oldAtNewcomer } from './newcomer.js'
-import { FORGET } from '../../../src/wire/messages.js'
 import type { TimingPreset } from '../../../src/interface/groupcache.js'
 import type { Makers, PlanKind } from './plan.js'
 

@@ -1,21 +1,13 @@
 // One process: a real member but for libp2p, in whose place is the simulated network.
 
-import { tellGroups } from '../../../src/cluster/group-holders.js'
-import { RingCore, handOver, sayGoodbye } from '../../../src/cluster/ring-core.js'
-import { DEFAULT_FORMAT } from '../../../src/constants.js'
-import { valuesOfMember } from '../../../src/folder/of-member.js'
-import { CacheGroup } from '../../../src/group/cache-group.js'
-import { GroupHandle } from '../../../src/group/group-handle.js'
-import { groupSettings } from '../../../src/group/settings.js'
-import { isPresent } from '../../../src/membership/member-record.js'
-import { Membership } from '../../../src/membership/membership.js'
+import { CacheGroup, handOver, sayGoodbye } from './internals.js'
+import { announceGroup, createMember } from './member.js'
 import { SimClock } from './sim-clock.js'
-import { SimTransport, peerIdOf } from './sim-transport.js'
-import type { KeptValues } from '../../../src/folder/kept-values.js'
-import type { GroupServer } from '../../../src/group/peers.js'
-import type { GroupOptions } from '../../../src/interface/group.js'
+import { SimTransport } from './sim-transport.js'
+import type { Group, GroupOptions } from '../../../src/interface/group.js'
 import type { Timing } from '../../../src/interface/groupcache.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { GroupHandle, KeptValues, MemberRecord, Membership, RingCore } from './internals.js'
+import type { Member } from './member.js'
 import type { Cause, Host } from './sim-clock.js'
 import type { ConnectionEnd } from './sim-connection.js'
 import type { SimMachine } from './sim-machine.js'
@@ -90,7 +82,7 @@ export class SimNode implements Host {
   mostQueued = 0
   /** What the last hand-over reported at its end. */
   lastHandOver: { offered: number, taken: number } | undefined
-  readonly #groups = new Map<string, GroupServer>()
+  readonly #addGroup: Member['addGroup']
   /** By key, or '' for all of them. */
   readonly #forgotAt = new Map<string, number>()
   readonly #trace: Trace
@@ -108,88 +100,51 @@ export class SimNode implements Host {
     this.clock = new SimClock(network.scheduler, this, Math.floor(random() * 1e6), skew)
     this.transport = new SimTransport(this)
     const onlyAsks = makers === 'others' && Number(name.slice(1)) % 2 === 1
-    const self: MemberRecord = { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], ...place, ...(makers === 'others' ? { groups: tellGroups(['g'], () => ({ hasLoader: onlyAsks, ttl: Number(options.ttl ?? Infinity), staleWhileRevalidate: 0, staleIfError: 0, format: DEFAULT_FORMAT, copies: options.copies ?? 1 })) as string } : {}) }
-    const log = this.#logger()
-    this.core = new RingCore({
-      figures: () => { throw new Error('nobody looks at a simulation') },
-      self,
-      clock: this.clock,
-      random,
-      probeTimeout: timing.probeTimeout / 2,
-      groups: this.#groups,
-      onMember: (kind, member) => {
-        const other = member.peerId.toString()
-        if (kind !== 'join') this.lostAt.set(other, network.scheduler.now)
-        this.#kept?.onMember(other, kind)
-        trace.add(this.name, `sees ${kind} of`, trace.nameOf(other))
-      },
-      onRing: () => { network.disturbed() },
-      takePlace: isUnnamed && !onlyAsks ? place => this.membership.take(place) : undefined,
-      makeOffers: (other, offers, onTaken, signal) => this.transport.offer(other, offers, onTaken, signal),
-      strangers: () => this.membership.strangers,
-      onNameChecked: () => {},
-      onReadmitted: other => {
-        const member = this.membership.get(other)
-        if (member !== undefined && isPresent(member)) this.core.roster.apply({ kind: 'join', member })
-      },
-      onHandOver: ({ reason, offered, taken, isDone }) => {
-        this.mostQueued = Math.max(this.mostQueued, offered - taken)
-        if (!isDone) return
-        this.lastHandOver = { offered, taken }
-        trace.add(this.name, `has handed over ${taken} of ${offered} at a ${reason}`)
-      },
-      network: { protocols: ['/rpc/1.2.0'], relayProtocol: '/relay/1.2.0', timeout: rpcTimeout, dialler: this.transport, registrar: this.transport, log }
-    })
-    this.membership = new Membership({
-      self,
-      clock: this.clock,
-      random,
-      transport: this.transport.forMembership(),
-      timing,
-      onGivenUp: () => { this.core.givenUp() },
-      onChange: change => {
-        this.core.roster.apply(change)
-        if (change.kind === 'fail') this.transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))
-      }
-    })
     const loaders: Record<Makers, GroupOptions<Versioned>> = {
       load: { load: (key, context) => origin.load(this, key, context) },
       loadMany: { loadMany: (keys, context) => origin.loadMany(this, keys, context) },
       callers: {},
       others: onlyAsks ? { load: (key, context) => origin.load(this, key, context) } : {}
     }
-    const settings = groupSettings<Versioned>({ ...options, ...loaders[makers] })
-    const peers = this.core.peers.of('g')
-    this.cacheGroup = new CacheGroup<Versioned>({ name: 'g', settings, peers, clock: this.clock, random, log })
-    this.cacheGroup.forget = removal => {
+    const groupOptions = { ...options, ...loaders[makers] }
+    const groups = makers === 'others' ? { groups: announceGroup('g', groupOptions) } : {}
+    const member = createMember(this, {
+      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], ...place, ...groups },
+      mayReplace: isUnnamed && !onlyAsks,
+      rpcTimeout,
+      timing,
+      machine,
+      hasSearched: () => this.#hasLooked,
+      log: this.#logger(),
+      warn: message => { trace.add(name, 'warns:', message) },
+      onMember: (kind, other) => {
+        if (kind !== 'join') this.lostAt.set(other, network.scheduler.now)
+        trace.add(name, `sees ${kind} of`, trace.nameOf(other))
+      },
+      onHandOver: ({ reason, offered, taken, isDone }) => {
+        this.mostQueued = Math.max(this.mostQueued, offered - taken)
+        if (!isDone) return
+        this.lastHandOver = { offered, taken }
+        trace.add(name, `has handed over ${taken} of ${offered} at a ${reason}`)
+      }
+    })
+    this.core = member.core
+    this.membership = member.membership
+    this.#kept = member.folder
+    this.#addGroup = member.addGroup
+    const { cacheGroup, group } = member.addGroup('g', groupOptions)
+    this.cacheGroup = cacheGroup
+    this.group = group
+    cacheGroup.forget = removal => {
       for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#forgotAt.set(key, network.scheduler.now)
       // as it is now: a mutation may have taken its place
-      CacheGroup.prototype.forget.call(this.cacheGroup, removal)
-    }
-    this.#groups.set('g', this.cacheGroup)
-    this.group = new GroupHandle<Versioned>({ group: this.cacheGroup, peers, clock: this.clock, random })
-    if (machine !== undefined) {
-      this.#kept = valuesOfMember({
-        self: id,
-        core: this.core,
-        groups: this.#groups,
-        storage: machine.storageOf(this.clock, random, () => this.isGone),
-        keys: [],
-        hasSearched: () => this.#hasLooked,
-        awaitsCodec: () => false,
-        moment: () => machine.moment(),
-        clock: this.clock,
-        warn: message => { trace.add(this.name, 'warns:', message) }
-      })
+      CacheGroup.prototype.forget.call(cacheGroup, removal)
     }
   }
 
   /** Adds a group beside the one that the simulation checks. Call it before the node starts. */
-  addGroup<V> (name: string, options: GroupOptions<V>): GroupHandle<V> {
-    const shared = { peers: this.core.peers.of(name), clock: this.clock, random: this.random }
-    const group = new CacheGroup<V>({ ...shared, name, settings: groupSettings(options), log: this.#logger() })
-    this.#groups.set(name, group)
-    return new GroupHandle({ ...shared, group })
+  addGroup<V> (name: string, options: GroupOptions<V>): Group<V> {
+    return this.#addGroup(name, options).group
   }
 
   /** It runs, and takes part. */
@@ -240,10 +195,20 @@ export class SimNode implements Host {
     return this.#crashed.promise
   }
 
+  /** The first step of {@link leave}: sends the values to their next owners. */
+  handOver (timeout = HAND_OVER_TIMEOUT): Promise<void> {
+    return handOver(this, { timeout, maxBytes: Infinity })
+  }
+
+  /** The second step of {@link leave}: announces that the member leaves. The process goes on running. */
+  sayGoodbye (): Promise<void> {
+    return sayGoodbye(this)
+  }
+
   async leave (): Promise<void> {
     const end = this.clock.now() + HAND_OVER_TIMEOUT
-    await handOver({ membership: this.membership, core: this.core, clock: this.clock }, { timeout: HAND_OVER_TIMEOUT, maxBytes: Infinity })
-    await sayGoodbye(this)
+    await this.handOver()
+    await this.sayGoodbye()
     if (this.#kept === undefined || !this.isUp) return this.stop()
     const isCurrent = this.clock.now() < this.core.coherence.standing.until
     const others = this.core.view.others()

@@ -1,0 +1,110 @@
+// Assembles a member from the product's parts as src/groupcache.ts does, with the simulated network in place of libp2p.
+
+import { DEFAULT_FORMAT } from '../../../src/constants.js'
+import {
+  CacheGroup, GroupHandle, Membership, RingCore, groupSettings, isPresent, tellGroups, valuesOfMember
+} from './internals.js'
+import { peerIdOf } from './sim-transport.js'
+import type { GroupOptions } from '../../../src/interface/group.js'
+import type { HandOverProgress, Timing } from '../../../src/interface/groupcache.js'
+import type { GroupServer, KeptValues, MemberRecord } from './internals.js'
+import type { SimMachine } from './sim-machine.js'
+import type { SimNode } from './sim-node.js'
+import type { Logger } from '@libp2p/interface'
+
+export interface MemberInit {
+  self: MemberRecord
+  /** Whether the member may take the ring position of one that stops. */
+  mayReplace: boolean
+  rpcTimeout: number
+  timing: Timing
+  /** The machine whose folder keeps the member's values. Without one, they end with the process. */
+  machine: SimMachine | undefined
+  /** Whether the process has looked for other members wherever it can. */
+  hasSearched: () => boolean
+  log: Logger
+  warn: (message: string) => void
+  onMember: (kind: 'join' | 'leave' | 'fail', id: string) => void
+  onHandOver: (progress: HandOverProgress) => void
+}
+
+export interface Member {
+  readonly core: RingCore
+  readonly membership: Membership
+  readonly folder: KeptValues | undefined
+  addGroup: <V>(name: string, options: GroupOptions<V>) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
+}
+
+/** Builds the member that runs in a simulated process. It has no groups yet, and has not started. */
+export function createMember (process: SimNode, init: MemberInit): Member {
+  const { clock, random, transport, network } = process
+  const { self, timing, machine, log } = init
+  const groups = new Map<string, GroupServer>()
+  const core: RingCore = new RingCore({
+    figures: () => { throw new Error('a simulated member has no figures') },
+    self,
+    clock,
+    random,
+    probeTimeout: timing.probeTimeout / 2,
+    groups,
+    onMember: (kind, { peerId }) => {
+      folder?.onMember(peerId.toString(), kind)
+      init.onMember(kind, peerId.toString())
+    },
+    onRing: () => { network.disturbed() },
+    takePlace: init.mayReplace ? place => membership.take(place) : undefined,
+    makeOffers: (id, offers, onTaken, signal) => transport.offer(id, offers, onTaken, signal),
+    strangers: () => membership.strangers,
+    onNameChecked: () => {},
+    onReadmitted: id => {
+      const member = membership.get(id)
+      if (member !== undefined && isPresent(member)) core.roster.apply({ kind: 'join', member })
+    },
+    onHandOver: init.onHandOver,
+    network: {
+      protocols: ['/rpc/1.2.0'],
+      relayProtocol: '/relay/1.2.0',
+      timeout: init.rpcTimeout,
+      dialler: transport,
+      registrar: transport,
+      log
+    }
+  })
+  const membership: Membership = new Membership({
+    self,
+    clock,
+    random,
+    transport: transport.forMembership(),
+    timing,
+    onGivenUp: () => { core.givenUp() },
+    onChange: change => {
+      core.roster.apply(change)
+      if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))
+    }
+  })
+  const folder: KeptValues | undefined = machine && valuesOfMember({
+    self: self.id,
+    core,
+    groups,
+    storage: machine.storageOf(clock, random, () => process.isGone),
+    keys: [],
+    hasSearched: init.hasSearched,
+    awaitsCodec: () => false,
+    moment: () => machine.moment(),
+    clock,
+    warn: init.warn
+  })
+  const addGroup: Member['addGroup'] = (name, options) => {
+    const shared = { peers: core.peers.of(name), clock, random }
+    const cacheGroup = new CacheGroup({ ...shared, name, settings: groupSettings(options), log })
+    groups.set(name, cacheGroup)
+    return { cacheGroup, group: new GroupHandle({ ...shared, group: cacheGroup }) }
+  }
+  return { core, membership, folder, addGroup }
+}
+
+/** Returns the `groups` field of the record of a member that has one group. */
+export function announceGroup<V> (name: string, { load, ttl = Infinity, copies = 1 }: GroupOptions<V>): string {
+  const terms = { hasLoader: load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
+  return tellGroups([name], () => ({ ...terms, staleWhileRevalidate: 0, staleIfError: 0 })) as string
+}
