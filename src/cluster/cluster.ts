@@ -427,8 +427,7 @@ function createGossip ({ dialler, network, view, exchange, pubsub, topic, mayPub
     pubsub,
     topic,
     log,
-    onNews: (author, record) => { if (isHeard(author, record)) membership.hear(author, record) },
-    onForgery: id => { init.onLie(id, 'news that its author has not signed') }
+    onNews: (author, record) => { if (isHeard(author, record)) membership.hear(author, record) }
   })
   const membership: Membership = new Membership({
     ...init,

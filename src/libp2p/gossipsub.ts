@@ -1,9 +1,7 @@
-// Works around three gaps in gossipsub: it forgets a peer when one of several connections ends, does not report who forwards forgeries, and forwards messages that all peers already have.
-// It has no option for these. The first fix uses only public interfaces. The other two wrap a private method, if that method exists.
+// Settings for gossipsub, and a workaround: it forgets a peer when one of several connections to it ends.
 
 import { serviceCapabilities } from '@libp2p/interface'
 import { equals } from 'uint8arrays/equals'
-import { OFFENCES_KEPT_FOR } from '../constants.js'
 import { Timers } from '../membership/surroundings.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { lapsed } from './lapsed.js'
@@ -31,8 +29,8 @@ export const gossipsubSettings = {
   fastMsgIdFn: ({ from, seqno }: { from?: Uint8Array | null, seqno?: Uint8Array | null }) => `${latin1(from)}/${latin1(seqno)}`,
   // gossipsub rewrites a tag each time that a peer leaves the mesh, and a peer can announce that thousands of times in one message
   tagMeshPeers: false,
-  // the score of a peer that has gone is kept as long as its offences, not for an hour
-  scoreParams: { IPColocationFactorWeight: 0, retainScore: OFFENCES_KEPT_FOR }
+  // by default, the score of a peer that has left takes up memory for an hour
+  scoreParams: { IPColocationFactorWeight: 0, retainScore: 10 * 60_000 }
 }
 
 /** Stands in for a gossipsub that is not loaded yet: it has no peers, and so hears and tells nothing. */
@@ -114,42 +112,6 @@ export class GossipLinks {
 
   #connectionTo (peer: PeerId): Connection | undefined {
     return this.#init.components.connectionManager.getConnections(peer).find(({ status }) => status === 'open')
-  }
-}
-
-/** What is relied on of `@libp2p/gossipsub` 17, beside the public interface. */
-interface KnownGossipsub {
-  score: {
-    /** Gossipsub calls this for a message with a bad signature, to lower the sender's score. It emits no event for that. */
-    rejectInvalidMessage: (id: string, topic: string) => void
-  }
-}
-
-export interface ForgeriesInit {
-  pubsub: GossipSub
-  topic: string
-  /** Called when a peer forwards a message that its author has not signed. An honest peer checks the signature first. */
-  onForgery: (id: string) => void
-}
-
-/** @returns a function that stops the watching */
-export function watchForgeries ({ pubsub, topic, onForgery }: ForgeriesInit): () => void {
-  const { score } = pubsub as Partial<KnownGossipsub>
-  const reject = score?.rejectInvalidMessage
-  if (score === undefined || typeof reject !== 'function') {
-    lapsed('@libp2p/gossipsub', 'members that pass on forged news are not cut off')
-    return () => {}
-  }
-  let isWatching = true
-  const watched: typeof reject = (id, where) => {
-    reject.call(score, id, where)
-    if (isWatching && where === topic) onForgery(id)
-  }
-  score.rejectInvalidMessage = watched
-  return () => {
-    isWatching = false
-    // another service of the node may have wrapped this wrapper; then it has to stay
-    if (score.rejectInvalidMessage === watched) score.rejectInvalidMessage = reject
   }
 }
 

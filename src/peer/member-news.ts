@@ -4,7 +4,6 @@
 
 import * as lp from 'it-length-prefixed'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { watchForgeries } from '../libp2p/gossipsub.js'
 import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_TABLE_STREAMS } from '../constants.js'
 import { parseRecord } from '../membership/member-record.js'
 import { isPeerIdText } from './addresses.js'
@@ -23,15 +22,12 @@ export interface NewsTopicInit {
   topic: string
   /** @param author - the peer that signed the news, whoever passed it on */
   onNews: (author: string, news: MemberRecord) => void
-  /** A peer passes on what its author has not signed. An honest peer checks the signature first. */
-  onForgery: (id: string) => void
   log: Logger
 }
 
 export class NewsTopic {
   #init: NewsTopicInit
-  /** Set while the topic is started. */
-  #watchNoMore: (() => void) | undefined
+  #isStarted = false
 
   constructor (init: NewsTopicInit) {
     this.#init = init
@@ -40,19 +36,18 @@ export class NewsTopic {
   start (): void {
     this.#init.pubsub.addEventListener('gossipsub:message', this.#onMessage)
     this.#init.pubsub.subscribe(this.#init.topic)
-    this.#watchNoMore = watchForgeries(this.#init)
+    this.#isStarted = true
   }
 
   stop (): void {
-    this.#watchNoMore?.()
-    this.#watchNoMore = undefined
+    this.#isStarted = false
     this.#init.pubsub.removeEventListener('gossipsub:message', this.#onMessage)
     this.#init.pubsub.unsubscribe(this.#init.topic)
   }
 
   /** Goes on with another gossipsub. */
   moveTo (pubsub: GossipSub): void {
-    const wasStarted = this.#watchNoMore !== undefined
+    const wasStarted = this.#isStarted
     if (wasStarted) this.stop()
     this.#init = { ...this.#init, pubsub }
     if (wasStarted) this.start()

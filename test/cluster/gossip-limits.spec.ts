@@ -11,12 +11,12 @@ import { newsTopicOf } from '../../src/peer/member-news.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Libp2p } from '@libp2p/interface'
 
 const NEWS = newsTopicOf('default')
 
 /** What is looked at of a member's gossipsub and peer store. */
-interface Watched { pubsub: GossipSub & { score: { rejectInvalidMessage: (id: string, topic: string) => void } }, connection: Connection }
+interface Watched { pubsub: GossipSub & { score: { rejectInvalidMessage: (id: string, topic: string) => void } }, rejected: string[] }
 
 describe('over gossipsub', () => {
   let offender: Libp2p
@@ -40,7 +40,13 @@ describe('over gossipsub', () => {
       if (data.tags !== undefined) tags++
       return merge(id, data, options)
     }
-    return { pubsub, connection, tags: () => tags, say: rpc => { stream.send(lp.encode.single(RPC.encode({ subscriptions: [], messages: [], ...rpc }))) } }
+    const rejected: string[] = []
+    const reject = pubsub.score.rejectInvalidMessage.bind(pubsub.score)
+    pubsub.score.rejectInvalidMessage = (id, topic) => {
+      rejected.push(topic)
+      reject(id, topic)
+    }
+    return { pubsub, rejected, tags: () => tags, say: rpc => { stream.send(lp.encode.single(RPC.encode({ subscriptions: [], messages: [], ...rpc }))) } }
   }
 
   const prunes = (count: number): Partial<RPC> => ({ control: { ihave: [], iwant: [], graft: [], idontwant: [], prune: Array.from({ length: count }, () => ({ topicID: NEWS, peers: [] })) } })
@@ -51,33 +57,24 @@ describe('over gossipsub', () => {
   })
 
   it('nobody leaves one topic thousands of times at once, and who leaves it costs no entry in the peer store', async () => {
-    const { pubsub, say, tags, connection } = await start()
+    const { pubsub, say, tags, rejected } = await start()
     let count = 0
     pubsub.addEventListener('gossipsub:prune', () => { count++ })
     say(prunes(5_000))
     say(prunes(1))
-    // what is said after that has been heard, and so has that
-    say(forged(NEWS, 3))
-    await until(() => connection.status !== 'open', { what: 'it is cut off' })
+    // messages are processed in order, so the rejection of this one shows that the others were read
+    say(forged(NEWS, 1))
+    await until(() => rejected.length > 0, { what: 'the last message is rejected' })
     // gossipsub from 17.2 on does not tell of who was not in the mesh
     expect(count).to.be.at.most(1)
     expect(tags()).to.equal(0)
   })
 
-  it('no signature is verified on a topic that there is not, and who goes on with news that nobody signed is refused', async () => {
-    const { pubsub, say, connection } = await start()
-    const rejected: string[] = []
-    const { score } = pubsub
-    const reject = score.rejectInvalidMessage.bind(score)
-    score.rejectInvalidMessage = (id, topic) => {
-      rejected.push(topic)
-      reject(id, topic)
-    }
+  it('signatures are verified only on the topic of the membership', async () => {
+    const { say, rejected } = await start()
     say(forged('another', 100))
     say(forged(NEWS, 2))
     await until(() => rejected.length > 1)
-    expect([rejected, connection.status]).to.deep.equal([[NEWS, NEWS], 'open'])
-    say(forged(NEWS, 1))
-    await until(() => connection.status !== 'open', { what: 'it is cut off' })
+    expect(rejected).to.deep.equal([NEWS, NEWS])
   })
 })

@@ -4,9 +4,8 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { argumentsOf } from '../support/program.js'
-import { watchForgeries } from '../../src/libp2p/gossipsub.js'
+import { lapsed } from '../../src/libp2p/lapsed.js'
 import { until } from '../support/until.js'
-import type { GossipSub } from '@libp2p/gossipsub'
 
 describe('the dependencies', () => {
   it('are as they are known to be: two members work, and nothing is said', async function () {
@@ -20,7 +19,7 @@ describe('the dependencies', () => {
     const listen = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', listen)
     try {
-      for (let i = 0; i < 2; i++) watchForgeries({ pubsub: {} as GossipSub, topic: 't', onForgery: () => {} })()
+      for (let i = 0; i < 2; i++) lapsed('@libp2p/gossipsub', 'a patch is skipped')
       await until(() => warnings.length > 0)
       expect(warnings.map(({ code, message }) => [code, message.split(':')[0]])).to.deep.equal([['GROUPCACHE_DEPENDENCY_CHANGED', '@libp2p/gossipsub has changed inside']])
     } finally {

@@ -80,7 +80,7 @@ function topicOf ({ membership }: OneMembership): { onMessage: (step: Extract<St
   const log = fakeLog()
   let listener: ((event: CustomEvent<GossipsubMessage>) => void) | undefined
   const pubsub = { addEventListener: (_type: string, given: typeof listener) => { listener = given }, subscribe: () => {} } as unknown as GossipSub
-  new NewsTopic({ pubsub, topic: TOPIC, log, onNews: (author, record) => { membership.hear(author, record) }, onForgery: () => {} }).start()
+  new NewsTopic({ pubsub, topic: TOPIC, log, onNews: (author, record) => { membership.hear(author, record) } }).start()
   return {
     log,
     onMessage: ({ say, author, type, topic }) => {
