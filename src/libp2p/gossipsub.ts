@@ -1,15 +1,11 @@
 // Settings for gossipsub, and a workaround: it forgets a peer when one of several connections to it ends.
 
 import { serviceCapabilities } from '@libp2p/interface'
-import { equals } from 'uint8arrays/equals'
 import { Timers } from '../membership/surroundings.js'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { lapsed } from './lapsed.js'
 import type { Clock } from '../clock.js'
 import type { GroupcacheComponents } from '../interface/groupcache.js'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Logger, PeerId } from '@libp2p/interface'
-import type { ConnectionManager } from '@libp2p/interface-internal'
 
 /**
  * Gossipsub settings, also for a node that brings its own gossipsub. Members must not be penalised for sharing a host
@@ -113,44 +109,6 @@ export class GossipLinks {
   #connectionTo (peer: PeerId): Connection | undefined {
     return this.#init.components.connectionManager.getConnections(peer).find(({ status }) => status === 'open')
   }
-}
-
-// ---- fewer copies of each message ----
-
-/** What is relied on of `@libp2p/gossipsub` 17, beside the public interface. */
-interface Forwarder {
-  /** Forwards a new message to peers other than those in `exclude`. @param source - the peer that it came from */
-  forwardMessage: (id: string, message: { from?: Uint8Array | null }, source?: string, exclude?: ReadonlySet<string>) => void
-}
-
-const EVERYBODY = new class extends Set<string> {
-  override has (): boolean {
-    return true
-  }
-}()
-
-/** Milliseconds after which a member is connected to all others, also where many begin at once. */
-const ACQUAINTED_AFTER = 15_000
-
-/**
- * A member sends its news to all of its connections, which after a while means all members. By default each receiver would forward the news to three
- * others. With this patch, a receiver forwards only news that came through another member, or from a newcomer. A member that missed a message still learns of it soon: each second
- * gossipsub tells some peers which messages it has. Use this only on a node whose only topic is the membership's.
- */
-export function spareCopies (pubsub: GossipSub, connectionManager: Pick<ConnectionManager, 'getConnections'>): GossipSub {
-  const known = pubsub as GossipSub & Partial<Forwarder>
-  const { forwardMessage } = known
-  if (typeof forwardMessage !== 'function') {
-    lapsed('@libp2p/gossipsub', 'news of members are sent three times as often')
-    return pubsub
-  }
-  const isAcquainted = (peer: PeerId): boolean => connectionManager.getConnections(peer).some(({ timeline }) => Date.now() - timeline.open > ACQUAINTED_AFTER)
-  known.forwardMessage = (id, message, source, exclude) => {
-    const peer = source === undefined ? undefined : peerIdFromString(source)
-    const hasToldAll = peer !== undefined && message.from != null && equals(peer.toMultihash().bytes, message.from) && isAcquainted(peer)
-    forwardMessage.call(known, id, message, source, hasToldAll ? EVERYBODY : exclude)
-  }
-  return pubsub
 }
 
 function latin1 (bytes: Uint8Array | null | undefined): string {

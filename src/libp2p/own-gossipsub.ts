@@ -1,7 +1,7 @@
 // The gossipsub of a node that uses it only for membership. It has one topic, so the limits can be tight around what honest peers send.
 
 import { gossipsub } from '@libp2p/gossipsub'
-import { gossipsubSettings, spareCopies } from './gossipsub.js'
+import { gossipsubSettings } from './gossipsub.js'
 import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
 
 /**
@@ -35,5 +35,5 @@ export function ownGossipsub (components: GossipSubComponents, allowedTopics: st
     maxInboundDataLength: MAX_GOSSIP_BYTES,
     decodeRpcLimits: GOSSIP_LIMITS
   })
-  return spareCopies(create(components), components.connectionManager)
+  return create(components)
 }

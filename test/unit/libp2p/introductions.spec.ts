@@ -1,12 +1,8 @@
-import { generateKeyPair } from '@libp2p/crypto/keys'
-import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { spareCopies } from '../../../src/libp2p/gossipsub.js'
 import { decodeIntroduction, encodeIntroduction } from '../../../src/libp2p/introductions.js'
 import { createGroupcache } from '../../../src/index.js'
 import { until } from '../../support/until.js'
 import type { StandaloneService } from '../../../src/standalone-node.js'
-import type { GossipSub } from '@libp2p/gossipsub'
 
 describe('what a node says of itself in a handshake', () => {
   const introduction = { protocols: ['/a/1.0.0', '/b/1.0.0'], addresses: ['/ip4/10.0.0.7/tcp/4001'] }
@@ -50,22 +46,5 @@ describe('what a node says of itself in a handshake', () => {
     } finally {
       await Promise.all(nodes.map(node => node.stop()))
     }
-  })
-})
-
-describe('news of members', () => {
-  it('are not sent on when their author, who has been there for a while, has told all', async () => {
-    const [author, other] = await Promise.all([1, 2].map(async () => peerIdFromPrivateKey(await generateKeyPair('Ed25519'))))
-    if (author === undefined || other === undefined) throw new Error('two ids were expected')
-    const sentOn: boolean[] = []
-    const pubsub = { forwardMessage: (_id: string, _message: object, _source?: string, exclude?: ReadonlySet<string>) => { sentOn.push(exclude?.has('anybody') !== true) } }
-    let open = Date.now() - 60_000
-    spareCopies(pubsub as unknown as GossipSub, { getConnections: () => [{ timeline: { open } }] as never })
-    const message = { from: author.toMultihash().bytes }
-    pubsub.forwardMessage('1', message, author.toString())
-    pubsub.forwardMessage('2', message, other.toString())
-    open = Date.now()
-    pubsub.forwardMessage('3', message, author.toString())
-    expect(sentOn).to.deep.equal([false, true, true])
   })
 })
