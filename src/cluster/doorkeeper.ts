@@ -68,7 +68,6 @@ export class Doorkeeper {
     this.#limited.add(connection)
     limitConnection(connection, {
       isNew,
-      spend: kind => { peer().account.spend(kind) },
       isHandled: protocol => registrar.getProtocols().includes(protocol),
       onExcess: err => { peer().noteViolation(err) }
     })

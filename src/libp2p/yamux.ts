@@ -1,5 +1,5 @@
 // Adds limits that libp2p's connections lack below our streams. Yamux buffers a frame of any announced length before it
-// checks the stream's window; it answers any number of pings, and resets any number of streams; it queues data without limit for a peer
+// checks the stream's window; it queues data without limit for a peer
 // that does not read; and a stream may bring megabytes before its protocol is chosen. This file also fixes one bug:
 // a stream that is opened just when its connection closes throws where nobody can catch it, which ends the process.
 //
@@ -23,9 +23,6 @@ interface KnownConnection {
     streamOptions?: { maxStreamWindowSize?: number } | undefined
     send: (bytes: Uint8Array | object) => boolean
     onData: (data: Uint8Array) => void
-    /** One Noise message can cause thousands of calls of these two. */
-    handlePing: (header: object) => void
-    incomingStream: (id: number) => void
     /** Creates a stream, whichever end opens it. */
     _newStream: (...args: unknown[]) => Stream
     streams: Stream[]
@@ -35,7 +32,7 @@ interface KnownConnection {
 }
 
 /** A connection that aborts itself when more than `maxWriteBufferLength` bytes wait to be written. */
-interface BufferedWriter { maxWriteBufferLength?: number, socket?: { destroy?: () => void } }
+interface BufferedWriter { maxWriteBufferLength?: number, writableNeedsDrain?: boolean, socket?: { destroy?: () => void } }
 
 const HEADER_BYTES = 12
 const LENGTH_AT = 8
@@ -44,18 +41,21 @@ const DATA = 0
 const WINDOW_UPDATE = 1
 /** Yamux's default for the most bytes in flight on a stream, and so for the longest frame. */
 const USUAL_WINDOW = 16 * 1024 * 1024
+/**
+ * Streams stop sending while their connection is full, but Yamux still answers pings and resets streams. Each such
+ * frame takes far more memory than its 12 bytes, so MAX_CONNECTION_BYTES alone would not bound them.
+ */
+const MAX_QUEUED_FRAMES = 20_000
 
 export interface Limits extends NegotiationLimits {
   /** The connection has just opened. The existing streams of an older connection are past their negotiation, and are left alone. */
   isNew: boolean
-  /** Charges the peer for a ping or a new stream. @throws ProtocolViolationError when the peer has exceeded its allowance */
-  spend: (kind: 'muxerPings' | 'muxerStreams') => void
   /** Called when the peer has exceeded a limit, which ends its stream or connection. */
   onExcess: (err: ProtocolViolationError) => void
 }
 
 /** @returns whether the connection's internals are as expected, so that the limits apply */
-export function limitConnection (connection: Connection, { isNew, spend, isHandled, onExcess }: Limits): boolean {
+export function limitConnection (connection: Connection, { isNew, isHandled, onExcess }: Limits): boolean {
   const known = connection as unknown as Partial<KnownConnection>
   if (!isKnown(known)) {
     if (connection.multiplexer === '/yamux/1.0.0') lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
@@ -68,8 +68,7 @@ export function limitConnection (connection: Connection, { isNew, spend, isHandl
   // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait for it
   connection.addEventListener('close', () => { known.maConn?.socket?.destroy?.() }, { once: true })
   limitFrames(known.muxer, onExcess)
-  limitCalls(known.muxer, spend)
-  forgiveUpdates(known.muxer)
+  guardSend(known.muxer, connection)
   limitStreams(known.muxer, isNew, { isHandled, onExcess })
   shortenWay(connection)
   return true
@@ -97,24 +96,16 @@ function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolV
   }
 }
 
-/** Charges the peer for each ping and each new stream. If `spend` throws, the connection ends. */
-function limitCalls (muxer: KnownConnection['muxer'], spend: Limits['spend']): void {
-  const handlePing = muxer.handlePing.bind(muxer)
-  muxer.handlePing = header => {
-    spend('muxerPings')
-    handlePing(header)
-  }
-  const incomingStream = muxer.incomingStream.bind(muxer)
-  muxer.incomingStream = id => {
-    spend('muxerStreams')
-    incomingStream(id)
-  }
-}
-
-/** Ignores the error of sending a window update on a closed connection, where the update no longer matters. */
-function forgiveUpdates (muxer: KnownConnection['muxer']): void {
+/**
+ * Bounds the frames that wait for a peer that does not read. Also ignores the error of sending a window update on a
+ * closed connection, where the update no longer matters.
+ */
+function guardSend (muxer: KnownConnection['muxer'], connection: Connection): void {
   const send = muxer.send.bind(muxer)
+  let queued = 0
   muxer.send = bytes => {
+    if (muxer.maConn.writableNeedsDrain !== true) queued = 0
+    else if (++queued === MAX_QUEUED_FRAMES) hangUp(connection, new ProtocolViolationError('it does not read'))
     try {
       return send(bytes)
     } catch (err) {
@@ -139,7 +130,7 @@ function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: 
 
 function isKnown (connection: Partial<KnownConnection>): connection is KnownConnection {
   const { maConn, muxer } = connection
-  return maConn !== undefined && typeof muxer?.maConn === 'object' && typeof muxer.send === 'function' && typeof muxer.onData === 'function' && typeof muxer.handlePing === 'function' && typeof muxer.incomingStream === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) &&
+  return maConn !== undefined && typeof muxer?.maConn === 'object' && typeof muxer.send === 'function' && typeof muxer.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) &&
     typeof muxer.decoder?.buffer?.byteLength === 'number' && typeof muxer.decoder.buffer.subarray === 'function'
 }
 

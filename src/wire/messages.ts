@@ -50,10 +50,6 @@ export const RATES = {
   cancels: { burst: 100_000, perSecond: 20_000, what: 'cancellations' },
   /** An honest peer keeps to the limit of open requests by itself, but after losing its stream it may send them all again. */
   refusals: { burst: 20_000, perSecond: 100, what: 'requests beyond those that may be open' },
-  /** The multiplexer, below our streams, pings once in half a minute. */
-  muxerPings: { burst: 100, perSecond: 10, what: 'pings of the multiplexer' },
-  /** All streams, of whatever protocol. */
-  muxerStreams: { burst: 2_000, perSecond: 100, what: 'streams' },
   /** Accusations against other members have a further limit per ten seconds, which depends on the number of members; see membership/verdicts.ts. */
   news: { burst: 2_000, perSecond: 100, what: 'news' }
 } as const satisfies Record<string, Rate>

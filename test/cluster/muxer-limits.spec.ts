@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { MAX_CONNECTION_BYTES, MAX_NEGOTIATION_BYTES, STREAM_BYTES } from '../../src/constants.js'
-import { RATES } from '../../src/wire/messages.js'
 import { limitConnection } from '../../src/libp2p/yamux.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Socket } from 'node:net'
 
 /** Of Yamux's data frame for a stream. */
 function header (streamId: number, length: number): Uint8Array {
@@ -16,7 +16,7 @@ function header (streamId: number, length: number): Uint8Array {
   return bytes
 }
 
-const NO_LIMITS = { isNew: true, spend: () => {}, isHandled: () => false, onExcess: () => {} }
+const NO_LIMITS = { isNew: true, isHandled: () => false, onExcess: () => {} }
 
 interface Ends { connection: Connection, far: Connection, sendRaw: (bytes: Uint8Array) => void }
 
@@ -59,7 +59,7 @@ describe('a connection', () => {
   })
 
   it('may have frames of 16 MiB where Yamux has the window that it has by itself', () => {
-    const muxer = { maConn: {}, send: () => true, onData: () => {}, handlePing: () => {}, incomingStream: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { byteLength: 12, subarray: () => header(1, length) } } }
+    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { byteLength: 12, subarray: () => header(1, length) } } }
     let length = 16 * 1024 * 1024
     expect(limitConnection({ maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection, NO_LIMITS)).to.equal(true)
     const { onData } = muxer as { onData: (data: Uint8Array) => void }
@@ -74,26 +74,13 @@ describe('a connection', () => {
     expect([maConn.maxWriteBufferLength, muxer.maConn.maxWriteBufferLength]).to.deep.equal([MAX_CONNECTION_BYTES, MAX_CONNECTION_BYTES])
   })
 
-  it('ends when the multiplexer is pinged without end, and answers some', async () => {
-    const { connection, far, sendRaw } = await start()
-    // its own end would end over answers that it did not ask for
-    Object.assign((far as unknown as { muxer: object }).muxer, { handlePing: () => {} })
-    const ping = Buffer.from([0, 2, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1])
-    sendRaw(Buffer.concat(Array.from({ length: RATES.muxerPings.burst / 2 }, () => ping)))
-    await connection.newStream('/ipfs/id/1.0.0')
-    expect(connection.status).to.equal('open')
-    sendRaw(Buffer.concat(Array.from({ length: RATES.muxerPings.burst }, () => ping)))
-    await until(() => connection.status !== 'open', { what: 'it ends' })
-  })
-
-  it('ends when streams are opened without end', async () => {
+  it('ends when answers to pings pile up because the peer does not read', async () => {
     const { connection, sendRaw } = await start()
-    const syn = (id: number): Buffer => {
-      const bytes = Buffer.from([0, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0])
-      bytes.writeUInt32BE(id, 4)
-      return bytes
-    }
-    sendRaw(Buffer.concat(Array.from({ length: 2 * RATES.muxerStreams.burst }, (_, i) => syn(10_001 + 2 * i))))
+    const { socket } = (connection as unknown as { maConn: { socket: Socket } }).maConn
+    // as when the buffers of the operating system are full
+    socket.cork()
+    const ping = Buffer.from([0, 2, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1])
+    sendRaw(Buffer.concat(Array.from({ length: 30_000 }, () => ping)))
     await until(() => connection.status !== 'open', { what: 'it ends' })
   })
 

@@ -7,8 +7,7 @@ const PINGS = 4_096
 
 export const muxerPings: Attack = {
   name: 'pings of the multiplexer, unread',
-  mayHold: { bytes: 96 * MIB, because: 'a hundred answers' },
-  isLogged: /cutting off|refusing/,
+  mayHold: { bytes: 96 * MIB, because: 'MAX_QUEUED_FRAMES' },
   run: async target => {
     const ping = Buffer.alloc(12)
     ping.writeUInt8(2, 1)

@@ -13,36 +13,36 @@ import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
 /** Of a node with these connections, that refuses nobody. */
-function doorkeeperOf (...connections: Connection[]): { doorkeeper: Doorkeeper, events: TypedEventEmitter<Libp2pEvents>, spent: string[] } {
+function doorkeeperOf (...connections: Connection[]): { doorkeeper: Doorkeeper, events: TypedEventEmitter<Libp2pEvents> } {
   const events = new TypedEventEmitter<Libp2pEvents>()
-  const spent: string[] = []
   const doorkeeper = new Doorkeeper({
     connectionManager: { getConnections: () => connections },
     events,
     registrar: { getProtocols: () => [] },
     upgrader: {} as Upgrader,
-    network: { peer: () => ({ isRefused: false, noteViolation: () => {}, account: { spend: (rate: string) => { spent.push(rate) } } }) as unknown as Peer }
+    network: { peer: () => ({ isRefused: false, noteViolation: () => {} }) as unknown as Peer }
   })
-  return { doorkeeper, events, spent }
+  return { doorkeeper, events }
 }
 
 describe('a doorkeeper', () => {
-  it('that starts again counts once what comes on a connection that stayed open', () => {
-    const muxer = { maConn: {}, send: () => true, onData: () => {}, handlePing: (_header: object) => {}, incomingStream: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: new Uint8Array(0) } }
-    const { doorkeeper, spent } = doorkeeperOf({ remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection)
+  it('that starts again does not patch an open connection twice', () => {
+    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: new Uint8Array(0) } }
+    const { doorkeeper } = doorkeeperOf({ remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection)
+    const sends = new Set([muxer.send])
     for (let i = 0; i < 3; i++) {
       doorkeeper.start()
       doorkeeper.stop()
+      sends.add(muxer.send)
     }
-    muxer.handlePing({})
-    expect(spent).to.deep.equal(['muxerPings'])
+    expect(sends.size).to.equal(2)
   })
 
   for (const [when, opened] of [['that opens', 1], ['that was there before it', 0]] as const) {
     it(`looks at ${opened === 1 ? 'what streams begin with' : 'no stream'} on a connection ${when}`, () => {
       // of which libp2p has chosen the protocol, or has yet to do so
       const stream = { protocol: '', direction: 'inbound', onData: () => {}, send: () => true, readBuffer: new Uint8ArrayList(new Uint8Array(8).fill(0xff)), aborted: 0, abort: () => { stream.aborted++ } }
-      const muxer = { maConn: {}, send: () => true, onData: () => {}, handlePing: () => {}, incomingStream: () => {}, _newStream: () => stream, streams: [stream], decoder: { buffer: new Uint8Array(0) } }
+      const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => stream, streams: [stream], decoder: { buffer: new Uint8Array(0) } }
       const connection = { remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection
       const { doorkeeper, events } = doorkeeperOf(...(opened === 1 ? [] : [connection]))
       doorkeeper.start()
