@@ -8,7 +8,7 @@ import ts from 'typescript'
 import { buildReleased, hasReleased } from './support/released.js'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const ENTRIES = ['index', 'opentelemetry/index', 'side-door/index', 'testing/index']
+const ENTRIES = ['index', 'keyv/index', 'next/index', 'opentelemetry/index', 'side-door/index', 'testing/index']
 
 const { options } = ts.parseJsonConfigFileContent(ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config, ts.sys, ROOT)
 const settings: ts.CompilerOptions = { ...options, noEmit: true, incremental: false, noUnusedLocals: false, skipLibCheck: true }

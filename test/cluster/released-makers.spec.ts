@@ -1,4 +1,4 @@
-// What members of the released version do not know is done without them: nothing fails because of it.
+// Claims, stores, codecs and Next.js work between members of the last release and of today.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
@@ -6,7 +6,6 @@ import { bootstrap, bytes } from '../../src/index.js'
 import { Revalidations } from '../../src/next/entries.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
-import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
 describe('beside a member of the released version', function () {
@@ -19,48 +18,27 @@ describe('beside a member of the released version', function () {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
-    const old = released.group<string>('g', { load: async key => `${key} loaded` })
+    const old = released.group<string>('g', { ttl: 60_000, staleWhileRevalidate: 60_000, load: async key => `${key} loaded` })
     const group = node.group<string>('g', { ttl: 60_000, staleWhileRevalidate: 60_000, load: async key => `${key} loaded` })
     await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
     for (const owner of ['old', 'new']) {
       const key = keyOwnedBy(owner, group)
-      expect(await group.getOrSet(key, () => 'made')).to.be.oneOf(['made', `${key} loaded`])
+      expect(await group.getOrSet(key, () => 'made')).to.equal('made')
       await group.remove(key)
       const claim = await group.claim(key)
-      if ('set' in claim) expect(await claim.set('claimed')).to.equal(owner === 'new')
+      expect('set' in claim && await claim.set('claimed')).to.equal(true)
+      expect(await old.get(key)).to.equal('claimed')
       await group.set(key, 'set')
       expect(await old.get(key)).to.equal('set')
       await group.expire(key)
       expect(await group.get(key)).to.be.oneOf(['set', `${key} loaded`])
       expect(await group.getEntry(key)).to.have.property('age').that.is.least(0)
     }
-    await group.set(keyOwnedBy('new', group), 'fresh')
+    const both = ['old', 'new'].map(owner => keyOwnedBy(owner, group))
+    for (const key of both) await group.set(key, 'fresh')
     const keys: string[] = []
     for await (const key of group.keys()) keys.push(key)
-    expect(keys).to.deep.equal([keyOwnedBy('new', group)])
-  })
-
-  it('a group that it lacks is the others\': what is set or made there stays', async () => {
-    const cluster = randomUUID()
-    const nodes = [await startNode({ cluster, name: 'a' })]
-    const discovery = [bootstrap((nodes[0] as StandaloneGroupcache).multiaddrs.map(String))]
-    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
-    nodes.push(await startNode({ cluster, name: 'b', discovery }))
-    await Promise.all([...nodes, released].map(each => each.ready({ members: 3, signal: AbortSignal.timeout(60_000) })))
-    const [first, second] = nodes.map(node => node.group<string>('new', {})) as [Group<string>, Group<string>]
-    const keys = Array.from({ length: 60 }, (_, i) => `k${i}`).filter(key => first.owner(key).name === 'old')
-    const [set, made] = [keys.slice(0, 5), keys.slice(5, 10)]
-    await first.setMany(set.map(key => [key, 'set']))
-    await until(() => set.every(key => [first, second].some(group => group.owner(key).self && group.peek(key) === 'set')))
-    let count = 0
-    const make = async (): Promise<string> => `made ${++count}`
-    for (const key of made) expect(await first.getOrSet(key, make)).to.equal(await second.getOrSet(key, make))
-    expect(count).to.equal(made.length)
-    const old = released.group<string>('new', { load: async () => 'loaded' })
-    expect(await Promise.all(keys.map(async key => await old.get(key)))).to.include('loaded')
-    // it asks for those that it does not own
-    await old.getMany(Array.from({ length: 60 }, (_, i) => `k${i}`))
-    await until(() => first.owner(keys[0] as string).name === 'old')
+    expect(keys).to.have.members(both)
   })
 
   it('a store keeps what it loads, and gives it what others have loaded', async () => {
@@ -93,7 +71,7 @@ describe('beside a member of the released version', function () {
     const groups = { changed: node.group('changed', { load, codec: bytes() }), kept: node.group('kept', { load, codec: bytes() }) }
     await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
     for (const name of ['changed', 'kept'] as const) {
-      const keys = Array.from({ length: 40 }, (_, i) => `k${i}`).filter(key => groups[name].owner(key).name === 'old')
+      const keys = Array.from({ length: 40 }, (_, i) => `k${i}`).filter(key => old[name].owner(key).name === 'old')
       expect(keys).to.have.length.above(5)
       for (const key of keys) {
         await old[name].get(key)
@@ -103,7 +81,7 @@ describe('beside a member of the released version', function () {
     }
   })
 
-  it('an instance of Next.js tells it of a revalidation, by a key that it owns', async () => {
+  it('an instance of Next.js tells it of a revalidation', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })

@@ -1,4 +1,4 @@
-// Side doors of today and of the released version in one cluster: each reads what the other keeps, or is never shown it.
+// Side doors of today and of the released version in one cluster: each reads what the other keeps.
 
 import { expect } from 'chai'
 import { gzipSync } from 'node:zlib'
@@ -7,7 +7,6 @@ import { createSideDoor } from '../../src/side-door/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { buildReleased, hasReleased, importReleased } from '../support/released.js'
 import { HttpOrigin, closeDoors, events } from '../support/side-doors.js'
-import { until } from '../support/until.js'
 import type { SideDoor } from '../../src/side-door/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { Look } from '../../src/side-door/watch.js'
@@ -26,14 +25,14 @@ describe('side doors of two versions', function () {
   async function openReleased (origin: HttpOrigin, seeds: string[]): Promise<{ url: string, node: StandaloneGroupcache }> {
     const released = await importReleased()
     const door = await import(new URL('dist/side-door/index.js', await buildReleased()).href) as { createSideDoor: typeof createSideDoor }
-    const node = await released.createGroupcache({ name: 'released', discovery: seeds.length === 0 ? [] : [released.bootstrap(seeds)], listen: ['/ip4/127.0.0.1/tcp/0'] })
+    const node = await released.createGroupcache({ cluster: 'doors', name: 'released', discovery: seeds.length === 0 ? [] : [released.bootstrap(seeds)], listen: ['/ip4/127.0.0.1/tcp/0'] })
     others.push(node)
     doors.push(await door.createSideDoor({ cache: node, port: 0, groups: { default: { origin: `${origin.url}/{key}` }, put: {} } }))
     return { url: doors.at(-1)?.url ?? '', node }
   }
 
   async function openToday (origin: HttpOrigin, seeds: string[]): Promise<{ url: string, node: StandaloneGroupcache }> {
-    const node = await startNode({ name: 'today', discovery: seeds.length === 0 ? [] : [bootstrap(seeds)] })
+    const node = await startNode({ cluster: 'doors', name: 'today', discovery: seeds.length === 0 ? [] : [bootstrap(seeds)] })
     doors.push(await createSideDoor({ cache: node, port: 0, groups: { default: { origin: `${origin.url}/{key}` }, put: {} } }))
     return { url: doors.at(-1)?.url ?? '', node }
   }
@@ -57,7 +56,7 @@ describe('side doors of two versions', function () {
       const inTurn = i % 2 === 0 ? [released, today, released] : [today, released, today]
       for (const { url } of inTurn) {
         for (const kind of ['plain', 'varied']) expect(await read(url, `default/${kind}${i}`)).to.equal(`/${kind}${i} for all`)
-        expect(await read(url, `default/private${i}`)).to.equal(`/private${i} for ${url === today.url ? 'me' : 'nobody'}`)
+        expect(await read(url, `default/private${i}`)).to.equal(`/private${i} for me`)
       }
       for (const [to, from] of [[released, today], [today, released]] as const) {
         expect((await fetch(`${to.url}/v1/put/${i}`, { method: 'PUT', body: to.url })).status).to.equal(204)
@@ -69,31 +68,19 @@ describe('side doors of two versions', function () {
     expect(origin.asked.filter(path => path.startsWith('/plain'))).to.have.length(keys.length)
   })
 
-  it('take away what a released member that joins would misread', async () => {
-    const origin = await start()
-    const today = await openToday(origin, [])
-    const paths = Array.from({ length: 6 }, (_, i) => `default/varied${i}`)
-    for (const path of paths) await read(today.url, path)
-    expect(await read(today.url, paths[0] as string)).to.equal('/varied0 for all')
-    expect(origin.asked).to.have.length(paths.length)
-    const released = await openReleased(origin, [addressOf(today.node)])
-    await released.node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
-    // until then it says that it cannot read them
-    for (const path of paths) await until(async () => (await read(released.url, path)) === path.replace('default', '') + ' for all')
-  })
-
-  it('show the other one with what is known of it, which is no fault', async () => {
+  it('show each other on their pages', async () => {
     const origin = await start()
     const released = await openReleased(origin, [])
     const today = await openToday(origin, [addressOf(released.node)])
     await today.node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
-    const watched = events(`${today.url}/v1/cluster`)
-    const { members, whole } = await watched.next('look') as Look
-    watched.end()
-    expect(members.map(({ name, state, findings, figures }) => [name, state, findings, figures === undefined])).to.deep.equal([
-      ['released', 'alive', [{ level: 'note', text: 'speaks protocol 1.0 only, and tells no figures' }], true], ['today', 'alive', [], false]
-    ])
-    expect(members[0]?.share).to.be.greaterThan(0)
-    expect(whole.verdict.level).to.equal('well')
+    for (const { url } of [today, released]) {
+      const watched = events(`${url}/v1/cluster`)
+      const { members, whole } = await watched.next('look') as Look
+      watched.end()
+      expect(members.map(({ name, state, figures }) => [name, state, figures === undefined])).to.deep.equal([
+        ['released', 'alive', false], ['today', 'alive', false]
+      ])
+      expect(whole.verdict.level).to.equal('well')
+    }
   })
 })

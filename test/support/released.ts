@@ -10,9 +10,8 @@ import { steadyTime } from '../../src/testing/steady-time.js'
 import type { Clock } from '../../src/clock.js'
 import type * as today from '../../src/index.js'
 
-/** The commits, by the protocol that their members speak. */
-export const RELEASED = { '1.0': '754fbee', 1.1: '9a2b0c8' } as const
-const FIRST = RELEASED['1.0']
+/** The commit of the last release. */
+const RELEASED = '34048f29'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -23,7 +22,7 @@ function git (...args: string[]): Buffer {
 /** Whether the history is here: a shallow clone or a tarball has none. */
 export function hasReleased (): boolean {
   try {
-    git('cat-file', '-e', `${FIRST}:package.json`)
+    git('cat-file', '-e', `${RELEASED}:package.json`)
     return true
   } catch {
     return false
@@ -31,7 +30,7 @@ export function hasReleased (): boolean {
 }
 
 /** Builds a commit where it finds the dependencies of this project, unless that was done before. @returns the folder, as a file URL, with `dist/` in it */
-export async function buildReleased (commit: string = FIRST): Promise<URL> {
+export async function buildReleased (commit: string = RELEASED): Promise<URL> {
   const cache = join(ROOT, 'node_modules/.cache')
   const folder = join(cache, `groupcache-${commit}`)
   if (!existsSync(folder)) {
@@ -51,7 +50,7 @@ export async function buildReleased (commit: string = FIRST): Promise<URL> {
 }
 
 /** A commit's main entry, in this very process, whose members all go by one clock. */
-export async function importReleased (commit: string = FIRST): Promise<typeof today> {
+export async function importReleased (commit: string = RELEASED): Promise<typeof today> {
   const folder = await buildReleased(commit)
   const released = await import(new URL('dist/clock.js', folder).href) as { systemClock: Clock }
   steadyTime()
