@@ -239,7 +239,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       return this.#handleOf(before)
     }
     if (isNamedAlone) this.#onlyNamed.add(name)
-    else this.#memory.reserve(name, options.maxBytes)
+    else this.#memory.reserve(name, options.maxBytes === undefined ? undefined : settings.maxBytes)
     return this.#handleOf(this.#begin(name, settings, options))
   }
 
@@ -286,7 +286,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const { format } = group
     // options without a loader do not remove an existing loader, and settings that they omit stay
     const isWhole = load !== undefined || !group.terms.hasLoader
-    if (isWhole || options.maxBytes !== undefined) this.#memory.reserve(name, options.maxBytes)
+    if (options.maxBytes !== undefined) this.#memory.reserve(name, settings.maxBytes)
+    else if (isWhole) this.#memory.reserve(name)
     group.reconfigure(isWhole ? settings : { ...group.settings, ...Object.fromEntries(Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)) })
     this.#cluster.reconfigured(name, isFirst ? load : undefined)
     if (isFirst && group.format !== format) this.#kept?.restore(name)

@@ -10,9 +10,8 @@ import { pull } from './discovery/pull.js'
 import { show, warningOf } from './errors.js'
 import { MAX_WEIGHT, MIN_WEIGHT } from './membership/member-record.js'
 import { TIMINGS } from './membership/detector.js'
-import { booleanOption, durationOption, nameOption, numberOption, oneOf, optionsObject, refuse } from './validation.js'
+import { booleanOption, durationOption, nameOption, numberOption, oneOf, optionsObject, refuse, sizeOption } from './validation.js'
 import type { Discovery, GroupcacheInit, GroupcacheLog, MembershipInit, RpcInit, HandOverInit, Timing, TimingPreset } from './interface/groupcache.js'
-import type { Decided } from './validation.js'
 
 export interface Settings {
   cluster: string
@@ -27,7 +26,7 @@ export interface Settings {
   discovery: readonly Discovery[]
   membership: 'manual' | Timing
   rpcTimeout: number
-  handOver: Decided<HandOverInit>
+  handOver: { timeout: number, maxBytes: number }
   /** undefined = derived from the memory available to the process */
   maxBytes: number | undefined
   /** Where values outlive their process; undefined = nowhere. */
@@ -97,7 +96,7 @@ export function settingsOf (init: GroupcacheInit): Settings {
     discovery: discoveryOf(known.discovery),
     membership: membershipOf(known.membership),
     handOver: handOverOf(known.handOver),
-    maxBytes: known.maxBytes === undefined ? undefined : numberOption('maxBytes', known.maxBytes, { fallback: 0, min: 1024, integer: true }),
+    maxBytes: known.maxBytes === undefined ? undefined : sizeOption('maxBytes', known.maxBytes, { fallback: 0, min: 1024 }),
     rpcTimeout: durationOption('rpc.timeout', rpc.timeout, DEFAULT_RPC_TIMEOUT, 10),
     folder: folderOption(known.folder),
     log: logOption(known.log)
@@ -128,7 +127,7 @@ function handOverOf (handOver: HandOverInit | undefined): Settings['handOver'] {
   const { timeout, maxBytes } = optionsObject<HandOverInit>('handOver', handOver, ['timeout', 'maxBytes'])
   return {
     timeout: durationOption('handOver.timeout', timeout, DEFAULT_HAND_OVER_TIMEOUT, 0),
-    maxBytes: numberOption('handOver.maxBytes', maxBytes, { fallback: DEFAULT_HAND_OVER_BYTES, min: 0 })
+    maxBytes: sizeOption('handOver.maxBytes', maxBytes, { fallback: DEFAULT_HAND_OVER_BYTES, min: 0, integer: false })
   }
 }
 

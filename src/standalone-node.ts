@@ -58,10 +58,9 @@ async function create (options: GroupcacheOptions): Promise<StandaloneGroupcache
 function addressesOption (what: string, value: unknown): string[] | undefined {
   if (value === undefined) return undefined
   if (!Array.isArray(value) || !value.every(address => typeof address === 'string')) {
-    throw new InvalidParametersError(`${what}: expected an array of multiaddrs such as /ip4/0.0.0.0/tcp/4001, got ${show(value)}`)
+    throw new InvalidParametersError(`${what}: expected an array of multiaddrs or of host:port, got ${show(value)}`)
   }
-  for (const address of value) parseAddress(address, what)
-  return value
+  return Array.from(value, address => parseAddress(address, what).toString())
 }
 
 /** Every member connects to every other, twice if both dial. libp2p's default refuses connections from 300 on. */

@@ -4,6 +4,8 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { isIP } from 'node:net'
 import { MAX_HOSTNAME, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from './constants.js'
 import { show } from './errors.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from './units.js'
+import type { Units } from './units.js'
 
 /** @throws InvalidParametersError */
 export function refuse (what: string, expected: string, value: unknown): never {
@@ -37,17 +39,38 @@ function isSignal (value: unknown): value is AbortSignal {
   return typeof value.aborted === 'boolean' && typeof value.addEventListener === 'function'
 }
 
-/** A number from `min` to `max`, `fallback` where it is undefined. */
-export function numberOption (what: string, value: unknown, { fallback, min, max = Number.MAX_SAFE_INTEGER, integer = false }: { fallback: number, min: number, max?: number, integer?: boolean }): number {
+interface NumberRange {
+  /** The result if the option is undefined. */
+  fallback: number
+  min: number
+  max?: number
+  integer?: boolean
+}
+
+/** A number from `min` to `max`. @param units - with these, the option may also be a string that ends with a unit */
+export function numberOption (what: string, value: unknown, range: NumberRange, units?: Units): number {
+  const { fallback, min, max = Number.MAX_SAFE_INTEGER, integer = false } = range
   if (value === undefined) return fallback
-  const fits = typeof value === 'number' && value >= min && value <= max && (!integer || Number.isInteger(value))
+  const number = typeof value === 'string' && units !== undefined ? quantity(what, value, units) : value
+  const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
   if (!fits) refuse(what, `${integer ? 'a whole number' : 'a number'} from ${min} ${max === Infinity ? 'on' : `to ${max}`}`, value)
-  return value
+  return number
+}
+
+/** A string without a unit is refused: "300" could mean seconds as well as milliseconds. */
+function quantity (what: string, text: string, units: Units): number {
+  const examples = units === SIZE_UNITS ? '"200MB" or "10 MiB"' : '"500ms", "30s", "5m", "2h" or "1d"'
+  return parseQuantity(text, units) ?? refuse(what, `a number, or a string with a unit such as ${examples}`, text)
+}
+
+/** A number of bytes. */
+export function sizeOption (what: string, value: unknown, range: NumberRange): number {
+  return numberOption(what, value, { integer: true, ...range }, SIZE_UNITS)
 }
 
 /** A duration for a timer. Node's timers fire at once past 2³¹−1 ms. */
 export function durationOption (what: string, value: unknown, fallback: number, min = 1): number {
-  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 })
+  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, DURATION_UNITS)
 }
 
 export function portOption (what: string, value: unknown): number {
@@ -69,6 +92,7 @@ export function hostnameOption (what: string, value: unknown): string {
 
 /** How long a value lives: any number of milliseconds from 0 on, Infinity included. No timer is set for it. */
 export function lifetime (what: string, value: unknown): number {
+  if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
   if (typeof value !== 'number' || !(value >= 0)) refuse(what, 'a number from 0 on', value)
   return value
 }
@@ -99,9 +123,6 @@ export function booleanOption (what: string, value: unknown, fallback: boolean, 
   if (typeof value !== 'boolean') refuse(what, expected, value)
   return value
 }
-
-/** Options with every default filled in. */
-export type Decided<T> = { [K in keyof T]-?: Exclude<T[K], undefined> }
 
 /** Drops the options that are undefined, so that they override nothing when the object is spread over other options. */
 export function defined<T extends object> (options: T): { [K in keyof T]: Exclude<T[K], undefined> } {

@@ -4,6 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { nextRound } from './clock.js'
 import { show } from './errors.js'
 import { durationOption, optionsObject } from './validation.js'
+import type { Duration } from './interface/group.js'
 import type { Server } from 'node:http'
 
 /** Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a request that a client has just sent. */
@@ -23,8 +24,8 @@ export interface StopOptions {
    * more connections, and answers the requests that it has, which may still need the cache.
    */
   server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>> | undefined
-  /** Milliseconds that these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions of HTTP/2 are waited for as long, and stay open. @default 5_000 */
-  timeout?: number | undefined
+  /** How long these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions of HTTP/2 are waited for as long, and stay open. @default 5_000 */
+  timeout?: Duration | undefined
 }
 
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */

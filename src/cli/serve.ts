@@ -5,20 +5,22 @@ import { CliError, faultOfToken, readText, secretsIn } from './command.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { host, mdns } from '../discovery/mdns.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../units.js'
 import { defined, portOption } from '../validation.js'
 import type { Command, Flag, Parsed, Shell } from './command.js'
 import type { Group } from '../interface/group.js'
 import type { Discovery, GroupcacheOptions } from '../interface/groupcache.js'
 import type { SideDoorGroup, SideDoorOptions } from '../side-door/options.js'
+import type { Units } from '../units.js'
 
 export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   config: { type: 'string', short: 'c', value: 'FILE', help: 'JSON with these options, by their names here' },
   cluster: { type: 'string', value: 'NAME', help: 'only members of the same one meet; default "default"' },
   name: { type: 'string', value: 'NAME', help: 'this member\'s place on the ring; default its peer id' },
   zone: { type: 'string', value: 'NAME', help: 'where it runs, such as eu-1a: second copies of values go to another zone' },
-  listen: { type: 'string', multiple: true, value: 'ADDR', help: 'multiaddr for the other members; default /ip4/0.0.0.0/tcp/0, or this machine only where discovery is host or none' },
-  announce: { type: 'string', multiple: true, value: 'ADDR', help: 'multiaddr to tell the others instead' },
-  discovery: { type: 'string', multiple: true, value: 'HOW', help: 'mdns (default), host, none, dns:NAME:PORT, or a multiaddr' },
+  listen: { type: 'string', multiple: true, value: 'ADDR', help: 'HOST:PORT or multiaddr for the other members; default 0.0.0.0:0, or this machine only where discovery is host or none' },
+  announce: { type: 'string', multiple: true, value: 'ADDR', help: 'address to tell the others instead' },
+  discovery: { type: 'string', multiple: true, value: 'HOW', help: 'mdns (default), host, none, dns:NAME:PORT, HOST:PORT or a multiaddr' },
   'secret-file': { type: 'string', value: 'FILE', help: 'holds the cluster\'s secret; or GROUPCACHE_SECRET' },
   folder: { type: 'string', value: 'PATH', help: 'where values outlive a restart of everything; all members have to share it' },
   'http-host': { type: 'string', value: 'ADDR', help: 'where the side door listens; default 127.0.0.1; beyond loopback it wants a token' },
@@ -45,9 +47,6 @@ export const STORE_FLAGS: typeof SERVE_FLAGS = {
   'max-bytes': { type: 'string', value: 'SIZE', help: 'of memory for all values, such as 4GB; default half of what the process may take' }
 }
 
-const SECOND = 1_000
-const TIMES = { ms: 1, s: SECOND, sec: SECOND, m: 60 * SECOND, min: 60 * SECOND, h: 3_600 * SECOND, d: 24 * 3_600 * SECOND }
-const SIZES = { b: 1, k: 1024, kb: 1_000, kib: 1024, m: 1024 ** 2, mb: 1_000 ** 2, mib: 1024 ** 2, g: 1024 ** 3, gb: 1_000 ** 3, gib: 1024 ** 3 }
 const THOUSANDS = /^\s*\d{1,3}([.,]\d{3})+\s*$/
 
 export interface ServeOptions {
@@ -72,16 +71,15 @@ class Layers {
   }
 
   /** @param units - the factor of each unit; a number without a unit has the factor 1 */
-  number (name: string, units: Readonly<Record<string, number>> = {}): number | undefined {
+  number (name: string, units: Units = {}): number | undefined {
     const value = this.#find(name)
     if (value === undefined) return undefined
-    const [, digits = '', unit = ''] = typeof value === 'string' ? /^\s*([\d_]+(?:\.\d{1,2})?)\s*([a-z]+)\s*$/i.exec(value) ?? [] : []
-    const factor = Object.hasOwn(units, unit.toLowerCase()) ? units[unit.toLowerCase()] : undefined
-    if (factor !== undefined) return Math.round(Number(digits.replaceAll('_', '')) * factor)
+    const quantity = typeof value === 'string' ? parseQuantity(value, units) : undefined
+    if (quantity !== undefined) return quantity
     // some countries write one as 1.000, and others a thousand
     const number = typeof value === 'string' && value.trim() !== '' && !THOUSANDS.test(value) ? Number(value) : value
     if (typeof number === 'number' && !Number.isNaN(number)) return number
-    const examples = units === TIMES ? ' of milliseconds, or such as 30s' : units === SIZES ? ' of bytes, or such as 64MB' : ''
+    const examples = units === DURATION_UNITS ? ' of milliseconds, or such as 30s' : units === SIZE_UNITS ? ' of bytes, or such as 64MB' : ''
     throw new CliError(`${name}: expected a number${examples}, got ${JSON.stringify(value)}`)
   }
 
@@ -118,7 +116,7 @@ export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_
   // no member on another machine is looked for
   const isLocal = discovery.every(word => word === 'host' || word === 'none')
   return {
-    maxBytes: layers.number('max-bytes', SIZES),
+    maxBytes: layers.number('max-bytes', SIZE_UNITS),
     node: defined({
       cluster: layers.text('cluster'),
       name: layers.text('name'),
@@ -128,17 +126,17 @@ export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_
       discovery: discoveryOf(discovery),
       folder: layers.text('folder'),
       secret: secrets.length > 1 ? secrets : secrets[0],
-      ...(isStore ? { store: true, weight: layers.number('weight'), maxBytes: layers.number('max-bytes', SIZES) } : {})
+      ...(isStore ? { store: true, weight: layers.number('weight'), maxBytes: layers.number('max-bytes', SIZE_UNITS) } : {})
     }),
     door: defined({
       host: layers.text('http-host'),
       port: layers.number('http-port'),
       token: token?.trim(),
       allowedHosts: layers.list('allowed-host'),
-      maxBodyBytes: layers.number('max-body-bytes', SIZES),
+      maxBodyBytes: layers.number('max-body-bytes', SIZE_UNITS),
       rateLimit: layers.number('rate-limit'),
-      timeout: layers.number('timeout', TIMES),
-      keepAliveTimeout: layers.number('keep-alive-timeout', TIMES),
+      timeout: layers.number('timeout', DURATION_UNITS),
+      keepAliveTimeout: layers.number('keep-alive-timeout', DURATION_UNITS),
       showValues: layers.flag('show-values'),
       groups: groupsOf(layers, isStore)
     })
@@ -146,13 +144,13 @@ export async function serveOptions (parsed: Parsed, shell: Shell, known = SERVE_
 }
 
 function discoveryOf (words: readonly string[]): Discovery[] {
-  const seeds = words.filter(word => word.startsWith('/'))
-  const others = words.filter(word => !word.startsWith('/') && word !== 'none').map(word => {
+  const seeds = words.filter(word => /^[/[]|^[^:]+:\d+$/.test(word))
+  const others = words.filter(word => !seeds.includes(word) && word !== 'none').map(word => {
     if (word === 'mdns') return mdns()
     if (word === 'host') return host()
     const [how, hostname, port] = word.split(':')
     if (how === 'dns' && hostname !== undefined && port !== undefined) return dns({ hostname, port: portOption('dns port', Number(port) || port) })
-    throw new CliError(`discovery: expected mdns, host, none, dns:NAME:PORT or a multiaddr, got ${JSON.stringify(word)}`)
+    throw new CliError(`discovery: expected mdns, host, none, dns:NAME:PORT, HOST:PORT or a multiaddr, got ${JSON.stringify(word)}`)
   })
   return seeds.length === 0 ? others : [...others, bootstrap(seeds)]
 }
@@ -160,12 +158,12 @@ function discoveryOf (words: readonly string[]): Discovery[] {
 /** @param isStore - a store has one limit for all groups, and gets no default group here: the applications define the groups */
 function groupsOf (layers: Layers, isStore: boolean): Record<string, SideDoorGroup> {
   const shared: SideDoorGroup = defined({
-    ttl: layers.number('ttl', TIMES) ?? 'heuristic',
-    negativeTtl: layers.number('negative-ttl', TIMES) ?? 'heuristic',
-    staleWhileRevalidate: layers.number('stale-while-revalidate', TIMES),
-    staleIfError: layers.number('stale-if-error', TIMES),
-    timeout: layers.number('timeout', TIMES),
-    maxBytes: isStore ? undefined : layers.number('max-bytes', SIZES)
+    ttl: layers.number('ttl', DURATION_UNITS) ?? 'heuristic',
+    negativeTtl: layers.number('negative-ttl', DURATION_UNITS) ?? 'heuristic',
+    staleWhileRevalidate: layers.number('stale-while-revalidate', DURATION_UNITS),
+    staleIfError: layers.number('stale-if-error', DURATION_UNITS),
+    timeout: layers.number('timeout', DURATION_UNITS),
+    maxBytes: isStore ? undefined : layers.number('max-bytes', SIZE_UNITS)
   })
   const origin = layers.text('origin')
   const groups: Record<string, SideDoorGroup> = {}

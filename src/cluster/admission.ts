@@ -117,7 +117,7 @@ export class Admission {
    */
   idOf (peer: string | PeerId | Multiaddr): string | undefined {
     if (isPeerId(peer)) return peer.toString()
-    if (typeof peer === 'string' && !peer.startsWith('/')) {
+    if (typeof peer === 'string' && !/[/:]/.test(peer)) {
       const id = parsePeerId(peer)
       if (id === undefined) throw new InvalidParametersError(`peer: expected a peer id or a multiaddr such as /ip4/10.0.0.7/tcp/4001, got ${show(peer)}`)
       return id.toString()

@@ -33,16 +33,16 @@ const LATE = 1_000
 
 /**
  * Dials each address, and keeps it connected for ever: a seed that is away is redialled with jittered
- * backoff of up to 10 s. Addresses need no peer id: `/dns4/cache-0.internal/tcp/4001` is enough.
+ * backoff of up to 10 s. Addresses need no peer id: `cache-0.internal:4001` is enough.
  * This node's own address among them does nothing. A name may resolve to several members, this node
  * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000 addresses count.
  *
  * libp2p's own bootstrap module dials once and drops addresses without a peer id, hence this one.
  *
- * @throws InvalidParametersError when an address is no multiaddr, or an option is wrong
+ * @throws InvalidParametersError when an address is neither `host:port` nor a multiaddr, or an option is wrong
  */
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
-  if (!Array.isArray(addresses)) throw new InvalidParametersError(`bootstrap: expected an array of multiaddrs, got ${show(addresses)}`)
+  if (!Array.isArray(addresses)) throw new InvalidParametersError(`bootstrap: expected an array of multiaddrs or of host:port, got ${show(addresses)}`)
   const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
   // an address that is listed twice is dialled once
   const seeds = [...new Map(Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])).values()]

@@ -8,6 +8,7 @@ import { Concurrency } from '../limits.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS, MAX_PORT } from '../constants.js'
 import { messageOf, show } from '../errors.js'
 import type { Clock } from '../clock.js'
+import type { Duration } from '../interface/group.js'
 import type { Discovery } from '../interface/groupcache.js'
 
 export interface DnsInit {
@@ -18,8 +19,8 @@ export interface DnsInit {
   hostname: string
   /** The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records' ports. */
   port?: number | undefined
-  /** Milliseconds between two look-ups, give or take a quarter. @default 10_000 */
-  interval?: number | undefined
+  /** Time between two look-ups, give or take a quarter. @default 10_000 */
+  interval?: Duration | undefined
   /** Resolves the names. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts, search domains) */
   resolver?: NameResolver | undefined
   /** For tests. @default the process's own */

@@ -14,6 +14,7 @@ import { Concurrency } from '../limits.js'
 import { dialDelay } from '../membership/surroundings.js'
 import { peerIdIn, parsePeerId } from '../peer/addresses.js'
 import { DialOrder } from '../peer/dialler.js'
+import type { Duration } from '../interface/group.js'
 import type { Discovery, DiscoverySource, DiscoveryContext } from '../interface/groupcache.js'
 import type { Packet } from '../libp2p/multicast-packets.js'
 import type { libp2pMdns, multicastDns as createMulticastDns } from './multicast-dns.js'
@@ -23,8 +24,8 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '@libp2p/interface'
 
 export interface MdnsInit {
-  /** Milliseconds between two queries. @default 10_000 */
-  interval?: number | undefined
+  /** Time between two queries. @default 10_000 */
+  interval?: Duration | undefined
 }
 
 /** Finds the nodes of the same cluster on the LAN. Clouds have no multicast: use bootstrap or pull there. */
@@ -142,8 +143,8 @@ function parseOnNetwork (text: string): Multiaddr[] {
 }
 
 export interface HostInit {
-  /** Milliseconds between two queries, once the first second is over. @default 5_000 */
-  interval?: number | undefined
+  /** Time between two queries, once the first second is over. @default 5_000 */
+  interval?: Duration | undefined
   /** For tests. @default the process's own */
   clock?: Clock | undefined
 }

@@ -8,14 +8,15 @@ import { systemClock } from '../clock.js'
 import { messageOf, show } from '../errors.js'
 import { parseAddress } from '../peer/addresses.js'
 import type { Clock, Timer } from '../clock.js'
+import type { Duration } from '../interface/group.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../interface/groupcache.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 export type PullFunction = (options: { signal: AbortSignal }) => Iterable<string | Multiaddr> | Promise<Iterable<string | Multiaddr>>
 
 export interface PullInit {
-  /** Milliseconds between two calls. @default 10_000 */
-  interval?: number | undefined
+  /** Time between two calls. @default 10_000 */
+  interval?: Duration | undefined
   /** For tests. @default the process's own */
   clock?: Clock | undefined
 }

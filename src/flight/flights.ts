@@ -4,7 +4,7 @@ import { AbortError, TimeoutError } from '@libp2p/interface'
 import { KeyColumn, KeyIndex } from '../tables/slots.js'
 import { abortReason, onAbortOf, Cancellation } from './abort-signal.js'
 import type { Clock } from '../clock.js'
-import type { GetOptions } from '../interface/group.js'
+import type { SignalOptions } from '../interface/group.js'
 import type { Abortable } from './abort-signal.js'
 
 export class Flights<T> implements Waiters {
@@ -123,7 +123,9 @@ export class Flights<T> implements Waiters {
   }
 }
 
-export interface WaitOptions extends GetOptions {
+export interface WaitOptions extends SignalOptions {
+  /** Milliseconds. */
+  timeout?: number | undefined
   /**
    * The caller on whose behalf this waits. When it aborts, the waiter leaves the flight. Nobody listens to the promise then, so
    * it is not rejected at once.

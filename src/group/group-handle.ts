@@ -18,7 +18,7 @@ import type { Clock } from '../clock.js'
 import type { Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, SetOptions, SignalOptions, Member } from '../interface/group.js'
 import type { Age, KeysPage } from '../wire/messages.js'
 import type { Held } from './claims.js'
-import type { Flight } from '../flight/flights.js'
+import type { Flight, WaitOptions } from '../flight/flights.js'
 import type { GetTrace } from '../tracing.js'
 import type { Removal } from '../wire/removal.js'
 import type { CacheGroup } from './cache-group.js'
@@ -91,18 +91,18 @@ export class GroupHandle<V> implements Group<V> {
     if (GET.start.hasSubscribers) return this.#tracedGet(key, options)
     try {
       checkKey(key)
-      if (options !== undefined) checkGetOptions(options)
+      const wait = waitOptions(options)
       const group = this.#group
       const now = group.begin()
       const entry = group.inMemory(key, now)
-      return entry === undefined ? this.#whenLanded(key, group.flightFor(key, now), options) : Promise.resolve(entry.plain ?? group.decode(key, entry))
+      return entry === undefined ? this.#whenLanded(key, group.flightFor(key, now), wait) : Promise.resolve(entry.plain ?? group.decode(key, entry))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }
 
-  async #whenLanded (key: string, flight: Flight<Entry<V>>, options?: GetOptions): Promise<V> {
+  async #whenLanded (key: string, flight: Flight<Entry<V>>, options?: WaitOptions): Promise<V> {
     return this.#group.decode(key, await flight.wait(options))
   }
 
@@ -114,7 +114,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async #find (key: string, options: GetOptions | undefined, trace: Pick<GetTrace, 'from'>): Promise<{ value: V, entry: Entry<V> }> {
     checkKey(key)
-    if (options !== undefined) checkGetOptions(options)
+    const wait = waitOptions(options)
     const group = this.#group
     const now = group.begin()
     let entry = group.inMemory(key, now)
@@ -123,7 +123,7 @@ export class GroupHandle<V> implements Group<V> {
     } else {
       const flight = group.flightFor(key, now)
       trace.from = flight.waiters === 0 ? 'begun' : 'joined'
-      entry = await flight.wait(options)
+      entry = await flight.wait(wait)
     }
     return { value: group.decode(key, entry), entry }
   }
@@ -152,7 +152,7 @@ export class GroupHandle<V> implements Group<V> {
     const foundAt = clock.now()
     const isFresh = entry.isFresh(foundAt)
     // the value has arrived, so wait only briefly for an owner that hangs
-    const patience = Math.min(AGE_PATIENCE, begunAt + (options?.timeout ?? Infinity) - foundAt)
+    const patience = Math.min(AGE_PATIENCE, begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt)
     const known = await untilAborted(options?.signal, within(clock, Math.max(0, patience), isFresh ? this.#ageOf(key) : Promise.resolve(before), () => undefined))
     // a value of unknown age counts as old
     const ttl = isFresh ? known?.ttl ?? 0 : 0
@@ -217,7 +217,7 @@ export class GroupHandle<V> implements Group<V> {
   async getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V> {
     checkKey(key)
     functionOption('load', load)
-    if (options !== undefined) checkGetOptions(options, ['ttl', 'tags'])
+    const wait = waitOptions(options, ['ttl', 'tags'])
     const group = this.#group
     const now = group.begin()
     const entry = group.inMemory(key, now)
@@ -230,7 +230,7 @@ export class GroupHandle<V> implements Group<V> {
     }
     const caller = new Cancellation()
     try {
-      const value = group.decode(key, await this.#patiently(group.getOrMake(key, load, said, caller), options))
+      const value = group.decode(key, await this.#patiently(group.getOrMake(key, load, said, caller), wait))
       if (value === undefined) warnOfForgottenReturn(this.name, load)
       return value
     } catch (err) {
@@ -243,13 +243,13 @@ export class GroupHandle<V> implements Group<V> {
 
   async claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
     checkKey(key)
-    if (options !== undefined) checkGetOptions(options)
+    const wait = waitOptions(options)
     const group = this.#group
     group.begin()
     this.#init.onMake?.()
     const claiming = group.claim(key)
     try {
-      const claimed = await this.#patiently(claiming, options)
+      const claimed = await this.#patiently(claiming, wait)
       return claimed instanceof Entry ? { value: group.decode(key, claimed) } : this.#claimOf(key, claimed)
     } catch (err) {
       // the caller has stopped waiting and will make no value, so release a claim that arrives late
@@ -278,7 +278,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Waits for `work` until this caller's timeout or signal. The work goes on for other callers. */
-  #patiently<T> (work: Promise<T>, { signal, timeout }: GetOptions = {}): Promise<T> {
+  #patiently<T> (work: Promise<T>, { signal, timeout }: WaitOptions = {}): Promise<T> {
     const inTime = timeout === undefined ? work : within(this.#init.clock, timeout, work, () => { throw new TimeoutError(`no value within ${timeout} ms`) })
     return untilAborted(signal, inTime)
   }
@@ -310,11 +310,10 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Runs a batch, with one timer and one abort listener for all its keys. */
-  async #getEach (keys: readonly string[], options: GetOptions = {}, endsAtFailure: boolean): Promise<Batch<V>> {
+  async #getEach (keys: readonly string[], options: GetOptions | undefined, endsAtFailure: boolean): Promise<Batch<V>> {
     checkKeys(keys)
-    checkGetOptions(options)
+    const { signal, timeout } = waitOptions(options) ?? {}
     const { clock } = this.#init
-    const { signal, timeout } = options
     const batch = new Batch(this.#group, [...keys], endsAtFailure)
     const listenNoMore = onAbortOf(signal, () => { batch.abort(abortReason(signal)) })
     const timer = timeout === undefined ? undefined : clock.setTimeout(() => { batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`)) }, timeout)
@@ -430,10 +429,10 @@ export class GroupHandle<V> implements Group<V> {
     return peers.member(peers.owner(key) ?? peers.self)
   }
 
-  async locate (key: string, options: GetOptions = {}): Promise<Located> {
+  async locate (key: string, options?: GetOptions): Promise<Located> {
     checkKey(key)
-    checkGetOptions(options)
-    return untilAborted(options.signal, this.#group.locate(key, options.timeout))
+    const { signal, timeout } = waitOptions(options) ?? {}
+    return untilAborted(signal, this.#group.locate(key, timeout))
   }
 
   successor (key: string): Member | undefined {
@@ -464,9 +463,12 @@ function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray
   if (signal?.aborted === true) throw abortReason(signal)
 }
 
-function checkGetOptions (options: GetOptions, more: ReadonlyArray<keyof GetOrSetOptions> = []): void {
-  checkOptions<GetOrSetOptions>(options, ['signal', 'timeout', ...more])
-  durationOption('timeout', options.timeout, 0, 0)
+/** Checks the options of a get, and converts its timeout to milliseconds. @param more - other options of the call */
+function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetOptions>): WaitOptions | undefined {
+  if (options === undefined) return undefined
+  checkOptions<GetOrSetOptions>(options, ['signal', 'timeout', ...more ?? []])
+  const { signal, timeout } = options
+  return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
 }
 
 function checkKeys (keys: unknown): asserts keys is readonly unknown[] {

@@ -6,8 +6,10 @@ import { messagePack } from '../codec/message-pack.js'
 import {
   DEFAULT_HOT_MAX_ITEMS, DEFAULT_HOT_TTL, DEFAULT_LOAD_TIMEOUT, DEFAULT_MAX_BATCH, DEFAULT_MAX_BYTES, DEFAULT_MAX_CONCURRENT_LOADS, MAX_VALUE_BYTES
 } from '../constants.js'
-import { booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject } from '../validation.js'
-import type { Decided } from '../validation.js'
+import {
+  booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
+  sizeOption
+} from '../validation.js'
 import type { Clone } from '../cache/group-memory.js'
 import type { Codec, GroupOptions, HotOptions, StaleFor } from '../interface/group.js'
 
@@ -23,7 +25,7 @@ export interface GroupSettings<V> {
   staleWhileRevalidate: number | StaleFor<V>
   staleIfError: number | StaleFor<V>
   errorTtl: number
-  hot: false | Decided<HotOptions>
+  hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
   codec: Codec<V>
   clone: Clone
   replace: boolean
@@ -48,8 +50,8 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     source: known.load,
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
     maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),
-    maxBytes: numberOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024, integer: true }),
-    maxValueBytes: numberOption('maxValueBytes', known.maxValueBytes, { fallback: MAX_VALUE_BYTES, min: 1, max: MAX_VALUE_BYTES, integer: true }),
+    maxBytes: sizeOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 }),
+    maxValueBytes: sizeOption('maxValueBytes', known.maxValueBytes, { fallback: MAX_VALUE_BYTES, min: 1, max: MAX_VALUE_BYTES }),
     ttl: lifetimeOption('ttl', known.ttl, Infinity),
     staleWhileRevalidate: staleOption('staleWhileRevalidate', known.staleWhileRevalidate),
     staleIfError: staleOption('staleIfError', known.staleIfError),
@@ -65,7 +67,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
   }
 }
 
-function staleOption<V> (what: string, value: number | StaleFor<V> | undefined): number | StaleFor<V> {
+function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): number | StaleFor<V> {
   return typeof value === 'function' ? value : lifetimeOption(what, value, 0)
 }
 

@@ -1,8 +1,14 @@
-// The public types of a group, and of the members that hold it. Durations are milliseconds and sizes are bytes, everywhere.
+// The public types of a group, and of the members that hold it. Numbers are milliseconds or bytes.
 
 import './web-types.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** Milliseconds, or a string with one of the units ms, s, m, h and d: `'30s'`, `'1.5 h'`. */
+export type Duration = number | string
+
+/** Bytes, or a string with one of the units B, kB, MB, GB, KiB, MiB and GiB: `'200MB'`, `'10 MiB'`. */
+export type Size = number | string
 
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
@@ -33,12 +39,12 @@ export interface LoadContext<V = unknown> {
    */
   readonly signal: AbortSignal
   /**
-   * How long this value lives, in milliseconds, instead of the group's `ttl`; 0 = it is handed out and
+   * How long this value lives, instead of the group's `ttl`; 0 = it is handed out and
    * not kept. To be called before the loader settles.
    *
-   * @throws InvalidParametersError when it is no number from 0 on
+   * @throws InvalidParametersError when it is not a duration from 0 on
    */
-  setTtl (this: void, ms: number): void
+  setTtl (this: void, ttl: Duration): void
   /**
    * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. At most 64 tags of 255
    * bytes. To be called before the loader settles.
@@ -58,7 +64,7 @@ export interface ManyContext {
   /** Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops. */
   readonly signal: AbortSignal
   /** As {@link LoadContext.setTtl}, for one of the keys. @throws InvalidParametersError for a key that was not asked for */
-  setTtl (this: void, key: string, ms: number): void
+  setTtl (this: void, key: string, ttl: Duration): void
   /** As {@link LoadContext.setTags}, for one of the keys. @throws InvalidParametersError for a key that was not asked for */
   setTags (this: void, key: string, tags: readonly string[]): void
 }
@@ -82,7 +88,7 @@ export interface HotOptions {
   /** @default as many as `maxBytes` has room for */
   maxItems?: number | undefined
   /** No copy is served for longer, whatever its value's own ttl. @default 600_000 */
-  ttl?: number | undefined
+  ttl?: Duration | undefined
   /**
    * Which values are copied. 'always': every value that is asked for. 'popular': only values for which other members ask
    * the owner again within about a minute, so that keys that are asked for once do not push out the others.
@@ -117,27 +123,27 @@ export interface GroupOptions<V> {
    */
   replace?: boolean | undefined
   /** Main and hot cache together; keys, decoded values and bookkeeping counted. @default 64 MiB */
-  maxBytes?: number | undefined
+  maxBytes?: Size | undefined
   /** A larger value, encoded, fails with a ValueTooLargeError where it is loaded. @default 64 MiB, which is also the most */
-  maxValueBytes?: number | undefined
+  maxValueBytes?: Size | undefined
   /**
-   * How long a value lives, in milliseconds, unless its loader says otherwise by `setTtl`. Each lives
+   * How long a value lives, unless its loader says otherwise by `setTtl`. Each lives
    * up to a tenth shorter, so that values that were loaded together are not all loaded anew together.
    *
    * @default Infinity
    */
-  ttl?: number | undefined
+  ttl?: Duration | undefined
   /**
    * For this long after its ttl, gets return the old value at once while its owner reloads it, once
    * for the whole cluster. A function returns the time for each value, and runs at the value's owner.
    *
    * @default 0
    */
-  staleWhileRevalidate?: number | StaleFor<V> | undefined
+  staleWhileRevalidate?: Duration | StaleFor<V> | undefined
   /** For this long after its ttl, gets return the old value if reloading it fails. A function returns the time for each value. @default 0 */
-  staleIfError?: number | StaleFor<V> | undefined
+  staleIfError?: Duration | StaleFor<V> | undefined
   /** For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once with the same error. @default 0 */
-  errorTtl?: number | undefined
+  errorTtl?: Duration | undefined
   /** Copies of values that other members own; false for none. */
   hot?: false | HotOptions | undefined
   /** @default messagePack() */
@@ -158,7 +164,7 @@ export interface GroupOptions<V> {
    */
   maxConcurrentLoads?: number | undefined
   /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
-  loadTimeout?: number | undefined
+  loadTimeout?: Duration | undefined
   /**
    * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a circle of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
    *
@@ -176,12 +182,12 @@ export interface GroupOptions<V> {
 
 export interface GetOptions extends SignalOptions {
   /** How long this caller waits. The load goes on for the others. */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
 }
 
 export interface SetOptions extends SignalOptions {
-  /** Milliseconds; 0 = it is old at once, and served only within `staleWhileRevalidate` and `staleIfError`. @default the group's `ttl` */
-  ttl?: number | undefined
+  /** How long the value lives; 0 = it is old at once, and served only within `staleWhileRevalidate` and `staleIfError`. @default the group's `ttl` */
+  ttl?: Duration | undefined
   /** For `removeByTag`. */
   tags?: readonly string[] | undefined
   /**
@@ -192,8 +198,8 @@ export interface SetOptions extends SignalOptions {
 }
 
 export interface GetOrSetOptions extends GetOptions {
-  /** Milliseconds that the new value lives, unless `load` calls `setTtl`. @default the group's `ttl` */
-  ttl?: number | undefined
+  /** How long the new value lives, unless `load` calls `setTtl`. @default the group's `ttl` */
+  ttl?: Duration | undefined
   /** Tags of the new value, unless `load` calls `setTags`. */
   tags?: readonly string[] | undefined
 }

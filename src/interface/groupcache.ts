@@ -1,11 +1,13 @@
-// The public types of a node. Durations are milliseconds and sizes are bytes, everywhere.
+// The public types of a node. Numbers are milliseconds or bytes.
 
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { ComponentLogger, Libp2p, Libp2pEvents, Logger, Metrics, PeerId, PeerStore, PrivateKey, TypedEventTarget, Upgrader } from '@libp2p/interface'
 import type { AddressManager, ConnectionManager, Registrar } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Libp2pOptions } from 'libp2p'
-import type { Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Member } from './group.js'
+import type {
+  Duration, Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Size, Member
+} from './group.js'
 
 /** What the service needs of the libp2p node it runs in. */
 export interface GroupcacheComponents {
@@ -30,7 +32,7 @@ export interface RpcInit {
    *
    * @default 10_000
    */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
 }
 
 /** How often members probe each other, and how long they wait before they declare one dead. All in milliseconds except `indirectProbes`. */
@@ -59,17 +61,18 @@ export type TimingPreset = 'local' | 'lan' | 'wan'
  * `lan`, the default, gives up a killed process at once and a frozen one within 5 s; `local`, for processes of one machine, is quicker;
  * `wan`, for members far apart, is more patient. docs/membership.md has the formulas.
  */
-export interface MembershipInit extends Partial<Timing> {
+export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'indirectProbes'>, Duration>> {
+  indirectProbes?: number
   /** @default 'lan' */
   preset?: TimingPreset | undefined
 }
 
 /** Limits for the hand-over, in which a stopping node passes its values to their new owners, the most recently used first. */
 export interface HandOverInit {
-  /** Milliseconds for which the hand-over may delay `stop()`. @default 5_000 */
-  timeout?: number | undefined
+  /** How long the hand-over may delay `stop()`. @default 5_000 */
+  timeout?: Duration | undefined
   /** Bytes of values, keys and bookkeeping, all groups together. @default 1 GiB */
-  maxBytes?: number | undefined
+  maxBytes?: Size | undefined
 }
 
 export interface HandOverProgress {
@@ -146,7 +149,7 @@ export interface GroupcacheInit {
    *
    * @default a quarter of the memory that the process may take, or half of V8's heap if that is less; never less than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or all of the heap
    */
-  maxBytes?: number | undefined
+  maxBytes?: Size | undefined
   /**
    * Limits the hand-over that `stop()` does before it says goodbye: this node gives up its keys, goes on answering, and passes its values to their new
    * owners, the most recently used first. Manual membership has no hand-over, because nobody tells the other members of the change.
@@ -175,9 +178,13 @@ export interface GroupcacheLog {
 }
 
 export interface GroupcacheOptions extends GroupcacheInit {
-  /** Multiaddrs to listen on. @default ['/ip4/0.0.0.0/tcp/0'], or ['/ip6/::/tcp/0'] on a host that has IPv6 alone */
+  /**
+   * Addresses to listen on, as `host:port` or multiaddrs.
+   *
+   * @default ['0.0.0.0:0'], or ['[::]:0'] on a host that has IPv6 alone
+   */
   listen?: string[] | undefined
-  /** Multiaddrs to tell the others instead of those that are listened on. */
+  /** Addresses to tell the others instead of those that are listened on. */
   announce?: string[] | undefined
   /** @default a fresh Ed25519 key */
   privateKey?: PrivateKey | undefined
@@ -252,7 +259,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    *
    * @throws PeerUnreachableError when it cannot be connected to or is no member of this cluster; the ring is unchanged
    * @throws HandshakeRefusedError when it has another secret, or `allow` does not list it; the ring is unchanged
-   * @throws InvalidParametersError when `peer` is no multiaddr, or is this node's own
+   * @throws InvalidParametersError when `peer` is neither `host:port` nor a multiaddr, or is this node's own
    * @throws NotStartedError before `start` and after `stop`
    */
   addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void>

@@ -12,7 +12,7 @@ import { messageOf, warningOf } from '../errors.js'
 import type { Timer } from '../clock.js'
 import type { GroupHandle } from '../group/group-handle.js'
 import type { Claim, Group, Member } from '../interface/group.js'
-import type { Groupcache } from '../interface/groupcache.js'
+import type { Groupcache, GroupcacheInit } from '../interface/groupcache.js'
 
 /** Milliseconds for which the cluster remembers that an entry was made. */
 const MADE = 60_000
@@ -73,7 +73,7 @@ export class Entries {
   /** Milliseconds that the last entry of each sort took. */
   readonly #took = new LRUCache<string, number>({ max: MAX_SORTS })
 
-  constructor (cache: Groupcache, revalidations: Pick<Revalidations, 'now' | 'madeAt'>, { maxBytes }: { maxBytes?: number | undefined } = {}) {
+  constructor (cache: Groupcache, revalidations: Pick<Revalidations, 'now' | 'madeAt'>, { maxBytes }: Pick<GroupcacheInit, 'maxBytes'> = {}) {
     this.#group = cache.group('next entries', { maxBytes })
     this.#revalidations = revalidations
   }
@@ -212,7 +212,7 @@ export class Site {
   readonly revalidations: Revalidations
 
   /** @param init - `maxBytes`: the memory limit for entries */
-  constructor (cache: Groupcache, init: { maxBytes?: number | undefined } = {}) {
+  constructor (cache: Groupcache, init: Pick<GroupcacheInit, 'maxBytes'> = {}) {
     this.revalidations = new Revalidations(cache)
     this.entries = new Entries(cache, this.revalidations, init)
   }

@@ -11,15 +11,26 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])
 
-/** @throws InvalidParametersError unless `peer` is a valid, non-empty multiaddr */
+/** An IPv6 address in brackets, an IPv4 address or a DNS name; then the port. */
+const HOST_AND_PORT = /^(?:\[([^/]+)\]|([\d.]+)|([\w.-]+)):(\d+)$/
+
+/** @throws InvalidParametersError unless `peer` is a valid `host:port`, or a valid, non-empty multiaddr */
 export function parseAddress (peer: string | Multiaddr, what = 'peer'): Multiaddr {
   try {
-    const address = isMultiaddr(peer) ? peer : multiaddr(peer)
+    const address = isMultiaddr(peer) ? peer : multiaddr(typeof peer === 'string' ? asMultiaddr(peer) : peer)
     if (address.getComponents().length === 0) throw new Error('it is empty')
     return address
   } catch (err) {
-    throw new InvalidParametersError(`${what}: expected a multiaddr such as /ip4/10.0.0.7/tcp/4001, got ${show(peer)}: ${messageOf(err)}`)
+    const expected = 'a multiaddr such as /ip4/10.0.0.7/tcp/4001, or host:port such as 10.0.0.7:4001 or [::1]:4001'
+    throw new InvalidParametersError(`${what}: expected ${expected}, got ${show(peer)}: ${messageOf(err)}`)
   }
+}
+
+/** Rewrites `host:port` as a multiaddr, and leaves any other string as it is. */
+function asMultiaddr (text: string): string {
+  const [, ip6, ip4, name, port] = HOST_AND_PORT.exec(text) ?? []
+  if (port === undefined) return text
+  return `/${ip6 !== undefined ? 'ip6' : ip4 !== undefined ? 'ip4' : 'dns'}/${ip6 ?? ip4 ?? name}/tcp/${port}`
 }
 
 /** The default listen address: all interfaces, by IPv6 if the host has IPv4 on loopback only. */

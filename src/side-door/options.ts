@@ -4,9 +4,9 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { checkTemplate } from './origin.js'
 import { DEFAULT_MAX_BYTES, MAX_PORT, MAX_VALUE_BYTES } from '../constants.js'
 import { show } from '../errors.js'
-import { booleanOption, durationOption, functionOption, lifetimeOption, nameOption, numberOption, objectOption, optionsObject } from '../validation.js'
+import { booleanOption, durationOption, functionOption, lifetimeOption, nameOption, numberOption, objectOption, optionsObject, sizeOption } from '../validation.js'
 import type { Lifetimes } from './freshness.js'
-import type { Group } from '../interface/group.js'
+import type { Duration, Group, Size } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
 
 /** One group that is served. Every member has to serve it alike. */
@@ -17,17 +17,17 @@ export interface SideDoorGroup {
    * Milliseconds to keep an answer that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of the time since its
    * `Last-Modified`, or two seconds without that header. @default 60_000
    */
-  ttl?: number | 'heuristic' | undefined
+  ttl?: Duration | undefined
   /** As `ttl`, for answers with status 404 or 410. @default 10_000 */
-  negativeTtl?: number | 'heuristic' | undefined
+  negativeTtl?: Duration | undefined
   /** Milliseconds of `stale-while-revalidate` for answers without that directive. @default 0 */
-  staleWhileRevalidate?: number | undefined
+  staleWhileRevalidate?: Duration | undefined
   /** Milliseconds of `stale-if-error` for answers without that directive. @default 0 */
-  staleIfError?: number | undefined
+  staleIfError?: Duration | undefined
   /** Milliseconds that the origin may be silent. @default 60_000 */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
   /** See `GroupOptions`. @default 64 MiB */
-  maxBytes?: number | undefined
+  maxBytes?: Size | undefined
 }
 
 export interface SideDoorOptions {
@@ -44,16 +44,16 @@ export interface SideDoorOptions {
   /** The names that a request's `Host` may have, besides those of loopback. If `host` is not loopback, IP addresses are allowed too, and an empty list allows any name. @default [] */
   allowedHosts?: readonly string[] | undefined
   /** The largest body that is kept, in bytes. A larger PUT is refused; a larger answer of an origin is only passed on. @default 16 MiB */
-  maxBodyBytes?: number | undefined
+  maxBodyBytes?: Size | undefined
   /** Requests per second from one client address; further requests get 429. @default 10_000 */
   rateLimit?: number | undefined
   /** Milliseconds that a get or a batch of them may take; changes take as long as members need to confirm them. @default 60_000 */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
   /**
    * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front (usually 60 s), which answers 502
    * if the door closes a connection just as a request comes. @default 75_000
    */
-  keepAliveTimeout?: number | undefined
+  keepAliveTimeout?: Duration | undefined
   /** Whether the page shows the beginning of the value when somebody looks up a key. @default false */
   showValues?: boolean | undefined
   /** Returns the answer to `/metrics`, in Prometheus' text format. @default none: 404 */
@@ -106,7 +106,7 @@ export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
     isLoopback: isLoopbackHost(host),
     token,
     allowedHosts: hostsOption(known.allowedHosts),
-    maxBodyBytes: numberOption('maxBodyBytes', known.maxBodyBytes, { fallback: 16 * MiB, min: 1, max: MAX_VALUE_BYTES, integer: true }),
+    maxBodyBytes: sizeOption('maxBodyBytes', known.maxBodyBytes, { fallback: 16 * MiB, min: 1, max: MAX_VALUE_BYTES }),
     rateLimit: numberOption('rateLimit', known.rateLimit, { fallback: 10_000, min: 1 }),
     timeout: durationOption('timeout', known.timeout, 60_000),
     keepAliveTimeout: durationOption('keepAliveTimeout', known.keepAliveTimeout, 75_000),
@@ -172,6 +172,6 @@ function groupOption (what: string, options: unknown): SideDoorGroupSettings {
     staleWhileRevalidate: lifetimeOption(`${what}: staleWhileRevalidate`, known.staleWhileRevalidate, 0),
     staleIfError: lifetimeOption(`${what}: staleIfError`, known.staleIfError, 0),
     timeout: durationOption(`${what}: timeout`, known.timeout, 60_000),
-    maxBytes: numberOption(`${what}: maxBytes`, known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024, integer: true })
+    maxBytes: sizeOption(`${what}: maxBytes`, known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 })
   }
 }

@@ -7,10 +7,11 @@ import { systemClock } from '../clock.js'
 import { show } from '../errors.js'
 import { outside } from '../outside.js'
 import { buildStandalone } from '../standalone-node.js'
+import { DURATION_UNITS } from '../units.js'
 import { durationOption, numberOption, oneOf, optionsObject, signalOption, defined, functionOption } from '../validation.js'
 import { MemoryNetwork, networkTransport } from './network.js'
 import { steadyTime } from './steady-time.js'
-import type { Group, GroupOptions, SignalOptions } from '../interface/group.js'
+import type { Duration, Group, GroupOptions, SignalOptions } from '../interface/group.js'
 import type { Discovery, StandaloneGroupcache, GroupcacheOptions, MembershipInit } from '../interface/groupcache.js'
 import type { StandaloneService } from '../standalone-node.js'
 import type { MemoryHost, PartitionKind } from './network.js'
@@ -36,8 +37,8 @@ export interface AddOptions extends TestMemberOptions {
 }
 
 export interface SettledOptions extends SignalOptions {
-  /** Milliseconds. @default 10_000 */
-  timeout?: number | undefined
+  /** @default 10_000 */
+  timeout?: Duration | undefined
 }
 
 /** Each node connects to each other node, so their connections grow with the square. */
@@ -164,9 +165,9 @@ export class TestCluster implements AsyncDisposable {
 
   /** The clock by which values age. Timers and the membership go by real time. */
   readonly clock = {
-    /** Ages all values in the members' memory by `ms` milliseconds, so that a `ttl` of an hour can be tested at once. */
-    advance: (ms: number): void => {
-      numberOption('ms', ms, { fallback: 0, min: 0 })
+    /** Ages all values in the members' memory by `time`, so that a `ttl` of an hour can be tested at once. */
+    advance: (time: Duration): void => {
+      const ms = numberOption('ms', time, { fallback: 0, min: 0 }, DURATION_UNITS)
       for (const { cache, isLive } of this.#nodes) if (isLive) cache.age(ms)
     }
   }

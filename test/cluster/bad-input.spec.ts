@@ -27,7 +27,7 @@ describe('bad input', () => {
   describe('of an address', () => {
     const cases: Array<[name: string, address: (node: StandaloneGroupcache) => unknown, error: string, message: RegExp]> = [
       ['that nobody listens on', () => UNREACHABLE, 'PeerUnreachableError', /tcp\/1.*ECONNREFUSED/],
-      ['that is no multiaddr', () => '10.0.0.7:4001', 'InvalidParametersError', /expected .*multiaddr.*10\.0\.0\.7:4001/],
+      ['that has no port', () => '127.0.0.1', 'InvalidParametersError', /expected .*multiaddr.*got "127\.0\.0\.1"/],
       ['that is empty', () => '', 'InvalidParametersError', /expected .*multiaddr/],
       ['that is a number', () => 4001, 'InvalidParametersError', /expected .*multiaddr.*4001/],
       ['that is undefined', () => undefined, 'InvalidParametersError', /expected .*multiaddr.*undefined/],
@@ -96,7 +96,7 @@ describe('bad input', () => {
   it('unknown and wrong options are told by createGroupcache', async () => {
     expect((await failureOf(createGroupcache({ clutser: 'x' } as never))).message).to.match(/clutser/)
     expect((await failureOf(createGroupcache({ listen: '/ip4/127.0.0.1/tcp/0' as never }))).message).to.match(/listen: expected an array/)
-    expect((await failureOf(createGroupcache({ listen: ['0.0.0.0:4001'] }))).message).to.match(/listen: expected a multiaddr such as .*, got "0\.0\.0\.0:4001"/)
+    expect((await failureOf(createGroupcache({ listen: ['0.0.0.0'] }))).message).to.match(/listen: expected a multiaddr such as .*, got "0\.0\.0\.0"/)
     const half = { type: 'Ed25519', raw: new Uint8Array(64), sign: () => {}, publicKey: null }
     for (const privateKey of [new Uint8Array(64), 'very secret', {}, null, half]) {
       const failure = await failureOf(createGroupcache({ discovery: [], privateKey: privateKey as never }))

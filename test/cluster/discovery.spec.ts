@@ -54,7 +54,7 @@ describe('discovery', () => {
   })
 
   it('bootstrap refuses what is no address, where it is written', () => {
-    expect(() => bootstrap(['10.0.0.7:4001'])).to.throw(/expected a multiaddr.*10\.0\.0\.7:4001/)
+    expect(() => bootstrap(['10.0.0.7'])).to.throw(/expected a multiaddr.*got "10\.0\.0\.7"/)
     expect(() => bootstrap('/ip4/10.0.0.7/tcp/1' as never)).to.throw(/expected an array of multiaddrs/)
   })
 

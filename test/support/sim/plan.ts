@@ -11,7 +11,7 @@ export interface Plan {
   nodes: number
   keys: string[]
   weather: Weather
-  options: Partial<GroupOptions<Versioned>>
+  options: GroupOptions<Versioned> & { ttl?: number | undefined, maxBytes?: number | undefined }
   rpcTimeout: number
   /** Callers' operations, and how many milliseconds they are spread over. */
   operations: number

@@ -215,7 +215,7 @@ describe('bootstrap()', () => {
     }
   })
 
-  for (const wrong of ['nonsense', '', 5, null, {}, '10.0.0.7:4001']) {
+  for (const wrong of ['nonsense', '', 5, null, {}, '10.0.0.7']) {
     it(`refuses the address ${JSON.stringify(wrong)} where it is written`, () => {
       expect(() => bootstrap([wrong as string])).to.throw(InvalidParametersError, /expected a multiaddr such as .+, got /)
     })
@@ -226,6 +226,6 @@ describe('bootstrap()', () => {
   })
 
   it('refuses what is no array', () => {
-    for (const wrong of [SEED, undefined, null, {}, new Set([SEED])]) expect(() => bootstrap(wrong as string[])).to.throw(InvalidParametersError, /expected an array of multiaddrs, got /)
+    for (const wrong of [SEED, undefined, null, {}, new Set([SEED])]) expect(() => bootstrap(wrong as string[])).to.throw(InvalidParametersError, /expected an array of multiaddrs or of host:port, got /)
   })
 })

@@ -24,7 +24,7 @@ function start (cluster: string, id: (fake: FakeContext) => string): { fake: Fak
 
 describe('host()', () => {
   it('refuses wrong options', () => {
-    for (const wrong of [0, -1, NaN, Infinity, '5', null, 2 ** 31]) {
+    for (const wrong of [0, -1, NaN, Infinity, '0s', null, 2 ** 31]) {
       expect(() => host({ interval: wrong as number })).to.throw(InvalidParametersError, /^host interval: expected a number from 1 to \d+, got /)
     }
     expect(() => host({ port: 5 } as never)).to.throw(InvalidParametersError, /^host options: .+, got "port"/)

@@ -13,7 +13,7 @@ import type { Packet } from 'dns-packet'
 
 describe('mdns()', () => {
   it('refuses wrong options', () => {
-    for (const wrong of [0, -1, NaN, Infinity, '5', null, 2 ** 31]) {
+    for (const wrong of [0, -1, NaN, Infinity, '0s', null, 2 ** 31]) {
       expect(() => mdns({ interval: wrong as number })).to.throw(InvalidParametersError, /^mdns interval: expected a number from 1 to \d+, got /)
     }
     expect(() => mdns({ port: 5 } as never)).to.throw(InvalidParametersError, /^mdns options: .+, got "port"/)

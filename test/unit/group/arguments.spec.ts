@@ -149,14 +149,14 @@ describe('the options of a call', () => {
   }
 
   for (const call of reads) {
-    for (const timeout of [-1, NaN, Infinity, '5', null, 2 ** 31]) {
+    for (const timeout of [-1, NaN, Infinity, '30d', null, 2 ** 31]) {
       it(`${call[0]} refuses the timeout ${show(timeout)}`, async () => {
         expect(await refusal(call, { timeout })).to.equal(`timeout: expected a number from 0 to 2147483647, got ${show(timeout)}`)
       })
     }
   }
 
-  for (const ttl of [-1, NaN, '5', null]) {
+  for (const ttl of [-1, NaN, null]) {
     it(`set refuses the ttl ${show(ttl)}`, async () => { expect(await refusal(set, { ttl })).to.equal(`ttl: expected a number from 0 on, got ${show(ttl)}`) })
   }
 

@@ -81,7 +81,7 @@ describe('a value lives', () => {
     expect(group.stats().items).to.equal(0)
   })
 
-  for (const wrong of [-1, NaN, '5', null, undefined, 5n]) {
+  for (const wrong of [-1, NaN, null, undefined, 5n]) {
     it(`as its loader says, which may not be ${String(wrong)} (${typeof wrong}): that fails the load, which says so`, async () => {
       const group = new GroupNetwork('a').node('a').group({ load: counting((context) => { context.setTtl(wrong as number) }) })
       const err = await rejection(group.get('k'))
