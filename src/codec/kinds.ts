@@ -114,7 +114,10 @@ class Writer {
   #whole (value: object): unknown {
     if (ArrayBuffer.isView(value)) return this.#view(value)
     if (types.isDate(value)) return this.#as('Date', value, new Date(value.getTime()))
-    if (types.isRegExp(value)) return this.#as('RegExp', value, new RegExp(value.source, value.flags))
+    // msgpackr would drop a leading byte order mark, and the escape matches the same strings
+    if (types.isRegExp(value)) {
+      return this.#as('RegExp', value, new RegExp(value.source.replace(/^\ufeff/, '\\ufeff'), value.flags))
+    }
     if (types.isAnyArrayBuffer(value)) return new Uint8Array(value).slice().buffer
     if (types.isBoxedPrimitive(value)) return [C1, 'boxed', this.write(value.valueOf())]
     const tag = Object.prototype.toString.call(value)

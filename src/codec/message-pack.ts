@@ -117,6 +117,7 @@ function isPlainObject (value: object, depth: number): boolean {
     return isPlainList(array) && array.every(part => isPlain(part, depth + 1))
   }
   if (prototype === Set.prototype) return [...value as Set<unknown>].every(part => isPlain(part, depth + 1))
+  if (prototype === RegExp.prototype) return isPlainText((value as RegExp).source)
   return WHOLE.has(prototype)
 }
 

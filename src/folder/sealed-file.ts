@@ -8,6 +8,7 @@
 
 import { Packr } from 'msgpackr'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
+import { unpackExactly } from '../codec/byte-order-mark.js'
 import { MAX_VALUE_BYTES } from '../constants.js'
 import { release } from '../tables/release.js'
 
@@ -160,7 +161,9 @@ export async function * readSealed (storage: Storage, path: string, keys: readon
       // a record that began in earlier parts has been copied by now
       if (found.length > 0) for (const spent of parts.splice(0)) release(spent)
       parts.push(part)
-      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) yield found.slice(i, i + RECORDS_AT_ONCE).map((record): unknown => packr().unpack(record))
+      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) {
+        yield found.slice(i, i + RECORDS_AT_ONCE).map(record => unpackExactly(packr(), record))
+      }
     }
   } finally {
     await bytes.close()

@@ -71,6 +71,12 @@ describe('messagePack()', () => {
     assert.deepEqual(again(value), value)
   })
 
+  it('keeps the meaning of a long regular expression that begins with a byte order mark', () => {
+    const text = 'k'.repeat(70)
+    const pattern = messagePack<RegExp>().decode(messagePack().encode(new RegExp(`\ufeff${text}`)))
+    expect([pattern.test(`\ufeff${text}`), pattern.test(text)]).to.deep.equal([true, false])
+  })
+
   it('keeps a mark of byte order at the beginning of a long text, as spreadsheets want it', () => {
     const text = `\ufeff${'name;price\n'.repeat(20)}`
     expect([codec.decode(codec.encode(text)), codec.decode(codec.encode({ text }))]).to.deep.equal([text, { text }])

@@ -29,6 +29,17 @@ describe('a file of values', () => {
     expect(await read(await write([]))).to.deep.equal([])
   })
 
+  it('keeps a byte order mark at the start of any string', async () => {
+    const strings = [0, 20, 70, 300].flatMap(length => ['\ufeff', '\ufeff\ufeff', ''].map(start => start + 'k'.repeat(length)))
+    const records = [
+      ...strings,
+      `\ufeff${'k'.repeat(70_000)}`,
+      ...strings.map(key => [key, Buffer.from(key), 1.5, null, [...strings, key]]),
+      { removed: [{ keys: strings }], byName: Object.fromEntries(strings.flatMap(name => [[name, 1], [`${name}.`, name]])) }
+    ]
+    expect(await read(await write(records))).to.deep.equal(records)
+  })
+
   it('has them wherever a part ends: in a length, in a record, or between two', async () => {
     for (let short = 0; short < 24; short++) {
       const records = [Buffer.alloc(256 * 1024 - short - 5), 'one', 'two', Buffer.alloc(256 * 1024), 'last']
