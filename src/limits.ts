@@ -1,7 +1,4 @@
-// Helpers that limit rates, concurrency and the size of maps, and one that finds the memory limit of the process.
-
-import { totalmem } from 'node:os'
-import { getHeapStatistics } from 'node:v8'
+// Helpers that limit rates, concurrency and the size of maps.
 
 /** A leaky bucket: the count drains at a constant rate. It limits both a burst and the rate per second after it. */
 export class LeakyCount {
@@ -64,17 +61,4 @@ export function putLast<K, V> (map: Map<K, V>, key: K, value: V, max: number): v
   map.delete(key)
   map.set(key, value)
   if (map.size > max) map.delete(map.keys().next().value as K)
-}
-
-/** Share of a cache's bytes that is on V8's heap when all of its values are in use. The rest is encoded, and lies outside the heap. */
-const ON_HEAP = 1 / 2
-
-/**
- * Bytes of memory available to this process, by the smallest of three limits: the container's, the machine's, or that of V8's heap, which
- * `--max-old-space-size` and the limits of a worker thread set.
- *
- * @param container - 0 = there is none
- */
-export function availableMemory ({ container, machine, heap } = { container: process.constrainedMemory(), machine: totalmem(), heap: getHeapStatistics().heap_size_limit }): number {
-  return Math.min(machine, ...[container, heap / ON_HEAP].filter(limit => limit > 0))
 }

@@ -27,7 +27,7 @@ const LAYERS: readonly string[][] = [
   ['ring/', 'cache/', 'flight/'],
   ['codec/', 'tables/'],
   ['validation.ts'],
-  ['errors.ts', 'constants.ts', 'clock.ts', 'outside.ts', 'limits.ts', 'polyfills.ts', 'tracing.ts', 'units.ts'],
+  ['available-memory.ts', 'system-file.ts', 'errors.ts', 'constants.ts', 'clock.ts', 'outside.ts', 'limits.ts', 'polyfills.ts', 'tracing.ts', 'units.ts'],
   ['interface/']
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */

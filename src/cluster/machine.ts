@@ -1,8 +1,8 @@
 // Names the machine that this process runs on, so that members know which of them die together.
 
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { readSystemFile } from '../system-file.js'
 
 /** Linux picks this id at random at each start of the kernel, which all containers of a machine share. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
@@ -13,13 +13,7 @@ const MACHINE_CHARACTERS = 12
  *
  * @param read - reads a file as text
  */
-export function thisMachine (read = (file: string): string => readFileSync(file, 'utf8')): string {
-  let id: string
-  try {
-    id = read(BOOT_ID).trim()
-  } catch {
-    // not on Linux, or this process may not read the file
-    id = ''
-  }
+export function thisMachine (read = readSystemFile): string {
+  const id = read(BOOT_ID).trim()
   return createHash('sha256').update(`groupcache machine ${id === '' ? hostname() : id}`).digest('base64url').slice(0, MACHINE_CHARACTERS)
 }

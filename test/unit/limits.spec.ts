@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { LeakyCount, availableMemory, putLast } from '../../src/limits.js'
-import { NodeMemory } from '../../src/cache/node-memory.js'
+import { LeakyCount, putLast } from '../../src/limits.js'
 
 describe('a count that leaks', () => {
   it('runs off at its rate, to nothing and no further', () => {
@@ -42,20 +41,5 @@ describe('a map that stays small', () => {
     const map = new Map<string, number>()
     putLast(map, 'a', 1, 0)
     expect(map.size).to.equal(0)
-  })
-})
-
-describe('the memory that a cache may reckon with', () => {
-  const MIB = 1024 * 1024
-  const rows: Array<[string, { container: number, machine: number, heap: number }, number]> = [
-    ['the machine\'s, where nothing else limits it', { container: 0, machine: 4_096 * MIB, heap: 2_048 * MIB }, 4_096 * MIB],
-    ['the container\'s, however small', { container: 128 * MIB, machine: 4_096 * MIB, heap: 2_048 * MIB }, 128 * MIB],
-    ['twice V8\'s heap, since half of what is cached lies outside of it', { container: 4_096 * MIB, machine: 16_384 * MIB, heap: 256 * MIB }, 512 * MIB],
-    ['the machine\'s in a container without a limit, which says a number that is larger', { container: 2 ** 60, machine: 1_024 * MIB, heap: 2_048 * MIB }, 1_024 * MIB]
-  ]
-  for (const [what, limits, bytes] of rows) it(`is ${what}`, () => { expect(availableMemory(limits)).to.equal(bytes) })
-
-  it('is a quarter of it by default, also in a small container', () => {
-    expect(new NodeMemory(undefined, 128 * MIB).maxBytes).to.equal(32 * MIB)
   })
 })

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { thisMachine } from '../../../src/cluster/machine.js'
+import { readSystemFile } from '../../../src/system-file.js'
 
 describe('the name of a machine', () => {
   it('is the same for all processes that share a kernel, another one elsewhere, and does not tell its id', () => {
@@ -10,7 +11,7 @@ describe('the name of a machine', () => {
   })
 
   it('comes from the name of the host where there is no such id', () => {
-    const missing = thisMachine(() => { throw new Error('ENOENT') })
+    const missing = thisMachine(file => readSystemFile(`${file}-missing`))
     expect([missing, thisMachine(() => '')]).to.deep.equal([thisMachine(() => ' '), missing])
     expect(missing).to.match(/^[\w-]{12}$/)
   })
