@@ -20,7 +20,7 @@ export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   zone: { type: 'string', value: 'NAME', help: 'where it runs, such as eu-1a: second copies of values go to another zone' },
   listen: { type: 'string', multiple: true, value: 'ADDR', help: 'HOST:PORT or multiaddr for the other members; default 0.0.0.0:0, or this machine only where discovery is host or none' },
   announce: { type: 'string', multiple: true, value: 'ADDR', help: 'address to tell the others instead' },
-  discovery: { type: 'string', multiple: true, value: 'HOW', help: 'mdns (default), host, none, dns:NAME:PORT, HOST:PORT or a multiaddr' },
+  discovery: { type: 'string', multiple: true, value: 'HOW', help: 'mdns (default), host, none, dns:NAME:PORT, dns:SRV-NAME, HOST:PORT or a multiaddr' },
   'secret-file': { type: 'string', value: 'FILE', help: 'holds the cluster\'s secret; or GROUPCACHE_SECRET' },
   folder: { type: 'string', value: 'PATH', help: 'where values outlive a restart of everything; all members have to share it' },
   'http-host': { type: 'string', value: 'ADDR', help: 'where the side door listens; default 127.0.0.1; beyond loopback it wants a token' },
@@ -149,8 +149,10 @@ function discoveryOf (words: readonly string[]): Discovery[] {
     if (word === 'mdns') return mdns()
     if (word === 'host') return host()
     const [how, hostname, port] = word.split(':')
-    if (how === 'dns' && hostname !== undefined && port !== undefined) return dns({ hostname, port: portOption('dns port', Number(port) || port) })
-    throw new CliError(`discovery: expected mdns, host, none, dns:NAME:PORT, HOST:PORT or a multiaddr, got ${JSON.stringify(word)}`)
+    if (how === 'dns' && hostname !== undefined) {
+      return dns({ hostname, port: port === undefined ? undefined : portOption('dns port', Number(port) || port) })
+    }
+    throw new CliError(`discovery: expected mdns, host, none, dns:NAME:PORT, dns:SRV-NAME, HOST:PORT or a multiaddr, got ${JSON.stringify(word)}`)
   })
   return seeds.length === 0 ? others : [...others, bootstrap(seeds)]
 }

@@ -3,6 +3,7 @@
 import { Resolver, lookup } from 'node:dns/promises'
 import { durationOption, hostnameOption, methodOption, objectOption, optionsObject, portOption } from '../validation.js'
 import { Complaint, Polling } from './pull.js'
+import { searchNames } from './search-domains.js'
 import { isIP } from 'node:net'
 import { Concurrency } from '../limits.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS, MAX_PORT } from '../constants.js'
@@ -14,14 +15,14 @@ import type { Discovery } from '../interface/groupcache.js'
 export interface DnsInit {
   /**
    * The name whose A and AAAA records list the members; or, in the form `_service._proto.name`, whose SRV records do.
-   * SRV names are taken as they are: no search domain is appended.
+   * The system's search domains apply, unless the name ends with a dot or a `resolver` is given.
    */
   hostname: string
   /** The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records' ports. */
   port?: number | undefined
   /** Time between two look-ups, give or take a quarter. @default 10_000 */
   interval?: Duration | undefined
-  /** Resolves the names. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts, search domains) */
+  /** Resolves the names. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts) */
   resolver?: NameResolver | undefined
   /** For tests. @default the process's own */
   clock?: Clock | undefined
@@ -58,7 +59,7 @@ export function dns (init: DnsInit): Discovery {
       eager: EAGER,
       ask: async ({ signal }) => {
         // a new resolver each time, because the system's name servers may have changed
-        const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system)) : records.addresses(resolver))
+        const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system, searchNames(hostname))) : records.addresses(resolver))
         if (failure === undefined) complaint.noteSuccess()
         else if (complaint.noteFailure(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
         return addresses
@@ -125,15 +126,17 @@ export class NameRecords {
    * Returns the addresses as multiaddrs, sorted, because servers shuffle their records. A query that fails
    * reuses its last answer, and `failure` reports it.
    *
+   * @param names - the forms of the host name to try, in order
    * @throws Error with the reason, when there is no address
    */
-  async addresses (resolver: NameResolver): Promise<{ addresses: string[], failure: Error | undefined }> {
+  async addresses (resolver: NameResolver, names = [this.#hostname]): Promise<{ addresses: string[], failure: Error | undefined }> {
     const turn = new Turn(resolver, this.#known)
-    const targets = await this.#targets(turn)
+    const isService = this.#hostname.startsWith('_')
+    const targets = isService ? await this.#targets(turn, names) : [{ name: this.#hostname, port: this.#port as number }]
     // new for each turn, because a question that is never answered keeps its place
     const lookups = new Concurrency(MAX_LIST_DIALS)
     const found = await Promise.all(targets.map(({ name, port }) => lookups.run(async () => {
-      const hosts = await turn.hosts(name)
+      const hosts = await turn.hosts(name, isService ? [name] : names)
       return hosts.map(host => `/ip${isIP(host)}/${host}/tcp/${port}`)
     })))
     this.#known = turn.answers
@@ -143,9 +146,8 @@ export class NameRecords {
     return { addresses, failure }
   }
 
-  async #targets (turn: Turn): Promise<Target[]> {
-    if (!this.#hostname.startsWith('_')) return [{ name: this.#hostname, port: this.#port as number }]
-    const targets = (await turn.services(this.#hostname)).map(({ name, port }) => ({ name, port: this.#port ?? port }))
+  async #targets (turn: Turn, names: string[]): Promise<Target[]> {
+    const targets = (await turn.services(names)).map(({ name, port }) => ({ name, port: this.#port ?? port }))
     return targets.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, MAX_LISTED_ADDRESSES)
   }
 }
@@ -163,22 +165,32 @@ class Turn {
     this.#before = before
   }
 
-  async services (name: string): Promise<Target[]> {
-    return this.#ask(`SRV ${name}`, () => this.#resolver.resolveSrv(name), isTarget)
+  async services (names: string[]): Promise<Target[]> {
+    return this.#search(names, name => [this.#ask(`SRV ${name}`, () => this.#resolver.resolveSrv(name), isTarget)])
   }
 
-  /** Asks the name servers, which know all members; then the system, which may know other names, in /etc/hosts or with a search domain. */
-  async hosts (name: string): Promise<string[]> {
-    if (isIP(name) !== 0) return [name]
-    const found = await Promise.all([
+  /** Asks the name servers, which know all members; then the system, which may know other names, in /etc/hosts. */
+  async hosts (host: string, names: string[]): Promise<string[]> {
+    if (isIP(host) !== 0) return [host]
+    const found = await this.#search(names, name => [
       this.#ask(`A ${name}`, () => this.#resolver.resolve4(name), isAddress(4)),
       this.#ask(`AAAA ${name}`, () => this.#resolver.resolve6(name), isAddress(6))
     ])
-    if (found.flat().length > 0 || this.#resolver.lookup === undefined) return found.flat()
-    const entries = await this.#ask(`any ${name}`, async () => this.#resolver.lookup?.(name, { all: true }), isEntry, 'of the system')
+    if (found.length > 0 || this.#resolver.lookup === undefined) return found
+    const lookup = async (): Promise<unknown> => this.#resolver.lookup?.(host, { all: true })
+    const entries = await this.#ask(`any ${host}`, lookup, isEntry, 'of the system')
     // the system knows the name, so it does not matter that the name servers did not answer
-    if (entries.length > 0) for (const type of ['A', 'AAAA']) this.#failures.delete(`${type} ${name}`)
+    if (entries.length > 0) for (const name of names) for (const type of ['A', 'AAAA']) this.#failures.delete(`${type} ${name}`)
     return entries.map(({ address }) => address)
+  }
+
+  /** Returns the records of the first name that has any. A failure ends the search: a later name may be a stranger's. */
+  async #search<T> (names: string[], ask: (name: string) => Array<Promise<T[]>>): Promise<T[]> {
+    for (const name of names) {
+      const found = (await Promise.all(ask(name))).flat()
+      if (found.length > 0 || this.#failures.size > 0) return found
+    }
+    return []
   }
 
   /** An error with the failures of this turn, each text once; undefined = all questions were answered. */

@@ -3,11 +3,11 @@
 
 import { Concurrency } from '../limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../constants.js'
-import { show } from '../errors.js'
+import { show, warningOf } from '../errors.js'
 import { AddressList } from './address-list.js'
 import { Complaint, readList } from './pull.js'
 import type { Whose } from './address-list.js'
-import type { Clock } from '../clock.js'
+import type { Clock, Timer } from '../clock.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../interface/groupcache.js'
 import type { SignalOptions } from '../interface/group.js'
 import type { AbortOptions, PeerId } from '@libp2p/interface'
@@ -44,6 +44,9 @@ interface Findings {
 /** An address that does not answer is tried again when its source lists it again, and then less and less often. */
 const PATIENCE = { first: 1_000, max: 60_000 }
 
+/** Milliseconds in which a member that can reach a listed address has connected to it. */
+const ALONE_AFTER = 5_000
+
 interface Running {
   readonly source: DiscoverySource
   readonly what: string
@@ -59,6 +62,7 @@ export class Sources {
   /** The replacement of manual peers that is under way, and whether a list has changed since it began. */
   #replacing: Promise<void> | undefined
   #isNews = false
+  #versionCheck: Timer | undefined
 
   constructor (init: SourcesInit) {
     this.#init = init
@@ -85,6 +89,7 @@ export class Sources {
   /** Resolves when all have stopped, failed to, or taken too long. Those that could not be started are stopped, too. */
   async stop (): Promise<void> {
     const { log } = this.#init.context
+    if (this.#versionCheck !== undefined) this.#init.clock.clearTimeout(this.#versionCheck)
     const running = this.#running.splice(0)
     for (const list of this.#lists.splice(0)) list.stop()
     await Promise.all(running.map(async ({ source, what }) => {
@@ -112,6 +117,7 @@ export class Sources {
       replace: async peers => {
         const addresses = this.#read(found, peers)
         if (addresses === undefined) return
+        this.#checkIpVersion(addresses)
         if (!finds.isManual) list.set(addresses)
         else {
           found.list = addresses
@@ -130,6 +136,20 @@ export class Sources {
       if (found.peers.size > MAX_MEMBERS && oldest !== undefined) found.peers.delete(oldest)
     }
     return peerId
+  }
+
+  /** Warns once if this member stays alone while the listed addresses are all of an IP version that it does not listen on. */
+  #checkIpVersion (listed: readonly Multiaddr[]): void {
+    const { clock, context } = this.#init
+    const versions = [ipVersionOf(listed), ipVersionOf(context.addresses())]
+    if (this.#versionCheck !== undefined || !versions.includes('4') || !versions.includes('6')) return
+    this.#versionCheck = clock.setTimeout(() => {
+      if (context.components.connectionManager.getConnections().length > 0) return
+      const [theirs, own] = versions
+      const message = `discovery lists only IPv${theirs} addresses, such as ${String(listed[0])}, but this member ` +
+        `listens only on IPv${own} and has found no other: set \`listen\` to /ip${theirs}/${theirs === '6' ? '::' : '0.0.0.0'}/tcp/PORT`
+      process.emitWarning(message, warningOf('GROUPCACHE_IP_VERSION'))
+    }, ALONE_AFTER)
   }
 
   /** @returns undefined for a list without any address */
@@ -182,6 +202,11 @@ export class Sources {
       clock.clearTimeout(timer)
     }
   }
+}
+
+/** Returns '4' or '6' if there are addresses, and all of them are of that IP version. */
+function ipVersionOf (addresses: readonly Multiaddr[]): string | undefined {
+  return ['4', '6'].find(version => addresses.length > 0 && addresses.every(each => String(each).startsWith(`/ip${version}`)))
 }
 
 function isSource (value: unknown): value is DiscoverySource {

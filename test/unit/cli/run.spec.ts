@@ -35,7 +35,7 @@ describe('the command line', () => {
     expect(said).to.deep.equal([`groupcache: listen EADDRINUSE: address already in use 127.0.0.1:${port}: choose another port by --http-port, 0 for any that is free`])
   })
 
-  for (const [how, expected] of [['dns:name:x', /dns port: expected a whole number .*, got "x"/], ['dns:a b:1', /dns hostname: expected a DNS name/], ['/nonsense', /expected a multiaddr/]] as const) {
+  for (const [how, expected] of [['dns:name', /dns port: expected a whole number .*, got undefined/], ['dns:name:x', /dns port: expected a whole number .*, got "x"/], ['dns:a b:1', /dns hostname: expected a DNS name/], ['/nonsense', /expected a multiaddr/]] as const) {
     it(`says in one line, with exit code 2, that there is no discovery as ${how}`, async () => {
       const said: string[] = []
       const shell = { env: {}, isTerminal: false, print: () => {}, complain: (text: string) => { said.push(text) }, signal: new AbortController().signal }

@@ -2,7 +2,8 @@ import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { Resolver } from 'node:dns/promises'
 import { LIST_TIMEOUT } from '../../../src/constants.js'
-import { dns } from '../../../src/discovery/dns.js'
+import { NameRecords, dns } from '../../../src/discovery/dns.js'
+import { searchNames } from '../../../src/discovery/search-domains.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
 import { patch } from '../../support/patch.js'
@@ -321,5 +322,36 @@ describe('dns() with the resolver of the system', () => {
     }
     expect(replaced.length).to.be.above(10)
     expect(held).to.equal(0)
+  })
+})
+
+describe('search domains', () => {
+  const POD = 'nameserver 10.96.0.10\nsearch shop.svc.local svc.local\noptions ndots:5\n'
+  const rows: Array<[string, string, string, NodeJS.ProcessEnv, string[]]> = [
+    ['come first for a name with fewer dots than ndots', 'cache.shop', POD, {}, ['cache.shop.shop.svc.local', 'cache.shop.svc.local', 'cache.shop']],
+    ['come last for any other', 'cache.shop', 'search lan\n', {}, ['cache.shop', 'cache.shop.lan']],
+    ['come first for a name without a dot, by default', 'cache', 'domain lan\r\n', {}, ['cache.lan', 'cache']],
+    ['do not apply to a name that ends with a dot', 'cache.shop.', POD, {}, ['cache.shop.']],
+    ['are those of the last line that is no comment', 'cache', 'search old\nsearch new . # ours\n# search off\n; options ndots:0\n', {}, ['cache.new', 'cache']],
+    ['are overridden by the environment', 'cache.shop', POD, { LOCALDOMAIN: 'env', RES_OPTIONS: 'ndots:1' }, ['cache.shop', 'cache.shop.env']],
+    ['are none without a file', 'cache', '', {}, ['cache']]
+  ]
+  for (const [what, name, config, env, names] of rows) it(what, () => { expect(searchNames(name, config, env)).to.deep.equal(names) })
+
+  it('lead to the pods and not to a public host of that name, also while the name server fails', async () => {
+    const zone: Zone = { 'A cache.shop.svc.local': ['10.0.0.1'], 'A cache.shop': ['192.0.2.1'] }
+    const records = new NameRecords('cache.shop', 1)
+    const listed = async (): Promise<string[]> => (await records.addresses(fakeResolver(zone), searchNames('cache.shop', POD, {}))).addresses
+    expect(await listed()).to.deep.equal(['/ip4/10.0.0.1/tcp/1'])
+    zone['A cache.shop.svc.local'] = 'ETIMEOUT'
+    expect(await listed()).to.deep.equal(['/ip4/10.0.0.1/tcp/1'])
+    zone['A cache.shop.shop.svc.local'] = 'ETIMEOUT'
+    expect(await listed().catch((err: Error) => err.message)).to.include('ETIMEOUT')
+  })
+
+  it('apply to an SRV name, and not to its targets', async () => {
+    const name = '_groupcache._tcp.cache'
+    const resolver = fakeResolver({ [`SRV ${name}.svc.local`]: [{ name: 'pod.local', port: 7 }], 'A pod.local': ['10.0.0.1'], 'A pod.local.svc.local': ['10.0.0.2'] })
+    expect((await new NameRecords(name, undefined).addresses(resolver, searchNames(name, POD, {}))).addresses).to.deep.equal(['/ip4/10.0.0.1/tcp/7'])
   })
 })
