@@ -8,7 +8,6 @@ services:
       # this service's own name: compose's DNS server answers it with the addresses of all its containers
       CACHE_HOSTNAME: app
       CACHE_SECRET_FILE: /run/secrets/cache
-      MEMBERS: '3'
     secrets:
       - cache
     # one for each container; a proxy in front of them is what one uses in production
@@ -19,7 +18,7 @@ services:
     # the requests under way, and up to 5 s of handing over; 10 s otherwise
     stop_grace_period: 30s
     healthcheck:
-      test: ['CMD', 'node', '-e', "fetch('http://127.0.0.1:8080/healthz/ready').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
+      test: ['CMD', 'node', '-e', "fetch('http://127.0.0.1:8080/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
       interval: 5s
       timeout: 3s
       start_period: 30s

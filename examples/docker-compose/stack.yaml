@@ -8,7 +8,6 @@ services:
       # the name of a service is one address for all its containers here; tasks.NAME has a record for each
       CACHE_HOSTNAME: tasks.app
       CACHE_SECRET_FILE: /run/secrets/cache
-      MEMBERS: '3'
     secrets:
       - cache
     # at each host of the swarm, on all its interfaces
@@ -24,9 +23,9 @@ services:
         delay: 20s
     # the requests under way, and up to 5 s of handing over; 10 s otherwise
     stop_grace_period: 30s
-    # Not healthz/ready: a container is in tasks.app only while it is healthy, and is ready when it has found the others there.
+    # A container is listed in tasks.app only while it is healthy, so its health must not depend on finding the others.
     healthcheck:
-      test: ['CMD', 'node', '-e', "fetch('http://127.0.0.1:8080/healthz/live').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
+      test: ['CMD', 'node', '-e', "fetch('http://127.0.0.1:8080/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
       interval: 5s
       timeout: 3s
       start_period: 30s

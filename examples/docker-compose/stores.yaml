@@ -31,7 +31,6 @@ services:
       # it owns no keys, and nobody connects to it
       CACHE_WEIGHT: '0'
       CACHE_SECRET_FILE: /run/secrets/cache
-      MEMBERS: '3'
     secrets:
       - cache
     ports:

@@ -24,7 +24,7 @@ class Pod {
     this.#http = `http://127.0.0.1:${httpPort}`
     this.#process = spawn(process.execPath, ['--import', 'tsx', fileURLToPath(new URL('server.ts', import.meta.url))], {
       stdio: ['ignore', 'inherit', 'inherit'],
-      env: { ...process.env, POD_NAME: name, PORT: `${httpPort}`, CACHE_ADDRESS: '127.0.0.1', CACHE_PORT: `${cachePort}`, CACHE_PEERS: peers.join(), CACHE_SECRET: 'a secret for trying it out', MEMBERS: `${REPLICAS}` }
+      env: { ...process.env, POD_NAME: name, PORT: `${httpPort}`, CACHE_ADDRESS: '127.0.0.1', CACHE_PORT: `${cachePort}`, CACHE_PEERS: peers.join(), CACHE_SECRET: 'a secret for trying it out' }
     })
     process.on('exit', () => { this.#process.kill('SIGKILL') })
   }
@@ -34,9 +34,9 @@ class Pod {
     return fetch(this.#http + path).then(({ status }) => status, () => 0)
   }
 
-  /** As the kubelet does: asks until the probe succeeds. */
-  async passes (path: string): Promise<void> {
-    while (await this.status(path) !== 200) {
+  /** Probes the pod as the kubelet does, until it answers and knows this many members. */
+  async joined (members: number): Promise<void> {
+    while (await this.status('/healthz') !== 200 || (await this.stats()).members < members) {
       assert.equal(this.#process.exitCode, null, `${this.name} has ended`)
       await new Promise(resolve => { setTimeout(resolve, 100) })
     }
@@ -54,12 +54,12 @@ class Pod {
     }
   }
 
-  /** @returns what it ended with */
-  async terminate (): Promise<number | null> {
+  /** @returns the signal that ended it */
+  async terminate (): Promise<string | null> {
     const exit = once(this.#process, 'exit')
     this.#process.kill('SIGTERM')
-    const [code] = await exit as [number | null]
-    return code
+    const [, signal] = await exit as [number | null, string | null]
+    return signal
   }
 }
 
@@ -67,10 +67,7 @@ const ports = await freePorts(2 * (REPLICAS + 1))
 const peers = ports.splice(0, REPLICAS + 1)
 const startPod = (i: number): Pod => new Pod(`shop-${i + 1}`, ports[i], peers[i], peers)
 const pods = Array.from({ length: REPLICAS }, (_, i) => startPod(i))
-await Promise.all(pods.map(async pod => {
-  await pod.passes('/healthz/live')
-  await pod.passes('/healthz/ready')
-}))
+await Promise.all(pods.map(pod => pod.joined(REPLICAS)))
 console.log(`${pods.map(({ name }) => name).join(', ')}: live and ready`)
 
 for (const pod of pods) await pod.read()
@@ -80,19 +77,19 @@ assert.equal(loads, KEYS)
 
 // maxSurge 1, maxUnavailable 0: one comes ...
 const fourth = startPod(REPLICAS)
-await fourth.passes('/healthz/ready')
+await fourth.joined(REPLICAS + 1)
 pods.push(fourth)
 console.log(`${fourth.name}: ready, one of ${(await fourth.stats()).members} members`)
 // ... and one goes
 const first = pods.shift()
 const lost = (await first?.stats())?.groups['squares']?.loads ?? NaN
-console.log(`${first?.name}: ended with ${await first?.terminate()}`)
+console.log(`${first?.name}: ended by ${await first?.terminate()}`)
 
 for (const pod of pods) await pod.read()
 const again = await total('loads') - (loads - lost)
 console.log(`each has read ${KEYS} keys: ${again} loaded again`)
 assert(again <= KEYS / 10) // 0, unless this machine has much else to do
-assert.deepEqual(await Promise.all(pods.map(pod => pod.terminate())), [0, 0, 0])
+assert.deepEqual(await Promise.all(pods.map(pod => pod.terminate())), ['SIGTERM', 'SIGTERM', 'SIGTERM'])
 
 async function total (count: 'loads'): Promise<number> {
   const all = await Promise.all(pods.map(pod => pod.stats()))

@@ -3,11 +3,11 @@
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
-import { bootstrap, createGroupcache, dns } from 'groupcache'
+import { bootstrap, createGroupcache, dns, stopOnSignals } from 'groupcache'
 
 const {
   PORT = '8080', CACHE_PORT = '4001', CACHE_ADDRESS = '0.0.0.0', CACHE_HOSTNAME, CACHE_PEERS = '', CACHE_SECRET, CACHE_SECRET_FILE,
-  CACHE_WEIGHT = '1', MEMBERS = '1', POD_NAME = hostname()
+  CACHE_WEIGHT = '1', POD_NAME = hostname()
 } = process.env
 
 // the newline at the end of a file is not part of the secret
@@ -28,8 +28,6 @@ const cache = await createGroupcache({
 })
 const squares = cache.group<number>('squares', { load: key => Number(key) ** 2 })
 
-let state: 'starting' | 'ready' | 'ending' = 'starting'
-
 const server = createServer((request, response) => {
   answer(request.url ?? '/').then(([status, body]) => {
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
@@ -40,10 +38,8 @@ const server = createServer((request, response) => {
 
 async function answer (path: string): Promise<[number, unknown]> {
   switch (path) {
-    // Alive: the event loop turns and the node runs. Nothing here depends on others: a probe that did would restart all pods for the fault of one.
-    case '/healthz/live': return cache.libp2p.status === 'started' ? [200, { alive: true }] : [503, { alive: false }]
-    // Ready: it has looked for the others, so that what this pod is asked for is not loaded once more, and was not told to end. How many are left is no matter.
-    case '/healthz/ready': return [state === 'ready' ? 200 : 503, { state, members: cache.members.length }]
+    // The probe does not depend on other members: if it did, a fault in one pod would restart them all.
+    case '/healthz': return [200, { members: cache.members.length }]
     case '/stats': return [200, cache.stats()]
     default: {
       const key = /^\/squares\/(\d{1,9})$/.exec(path)?.[1]
@@ -52,25 +48,8 @@ async function answer (path: string): Promise<[number, unknown]> {
   }
 }
 
-// The rolling update waits for this. A pod that finds nobody, the first of all or one behind a firewall, serves alone after 20 s.
-cache.ready({ members: Number(MEMBERS), signal: AbortSignal.timeout(20_000) }).catch((err: unknown) => {
-  console.error(`only ${cache.members.length} of ${MEMBERS} members were found: ${String(err)}`)
-}).finally(() => { if (state === 'starting') state = 'ready' })
+// The pod takes traffic once it has found the others, so that it does not load what they have. The very first pod waits for a second.
+await cache.ready({ members: 2, ifThere: true })
 
-// Told to end, with 45 s to do it: requests under way are answered, then the cache hands over what it has, and says goodbye. Who is
-// connected comes no more: a client that keeps its connection would hold up the end for as long as it likes.
-process.on('SIGTERM', () => {}) // a second one would end the process at once, and some send it twice
-process.once('SIGTERM', () => {
-  state = 'ending'
-  server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
-  const sweep = setInterval(() => { server.closeIdleConnections() }, 200)
-  server.close(() => {
-    clearInterval(sweep)
-    cache.stop().catch((err: unknown) => {
-      console.error(err)
-      process.exitCode = 1
-    })
-  })
-})
-
-server.listen(Number(PORT))
+// On SIGTERM the server answers the requests that it has, and the cache hands over its values.
+stopOnSignals(cache, { server: server.listen(Number(PORT)) })

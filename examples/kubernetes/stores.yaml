@@ -9,8 +9,7 @@ spec:
   # so that a store is found as soon as it listens
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: shop
-    app.kubernetes.io/component: store
+    app.kubernetes.io/name: shop-store
   ports:
     - name: groupcache
       port: 4001
@@ -29,13 +28,13 @@ spec:
   minReadySeconds: 10
   selector:
     matchLabels:
-      app.kubernetes.io/name: shop
-      app.kubernetes.io/component: store
+      app.kubernetes.io/name: shop-store
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: shop
-        app.kubernetes.io/component: store
+        # The app's Service selects the name `shop`, and must not send its traffic here.
+        app.kubernetes.io/name: shop-store
+        app.kubernetes.io/part-of: shop
     spec:
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false

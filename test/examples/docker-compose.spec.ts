@@ -61,7 +61,6 @@ describe('the compose file of the examples', () => {
     const dockerfile = readFileSync(`${FOLDER}${app.build}/Dockerfile`, 'utf8')
     const source = readFileSync(`${FOLDER}${app.build}/server.ts`, 'utf8')
     expect(app.environment['CACHE_HOSTNAME']).to.equal('app')
-    expect(app.environment['MEMBERS']).to.equal(`${app.deploy.replicas}`)
     for (const name of Object.keys(app.environment)) expect(source).to.include(name)
     expect(/^EXPOSE (.*)$/m.exec(dockerfile)?.[1]).to.equal(`${app.environment['PORT']} ${app.environment['CACHE_PORT']}`)
     const [, first, last, target] = /^127\.0\.0\.1:(\d+)-(\d+):(\d+)$/.exec(app.ports[0] ?? '') ?? []
@@ -78,8 +77,8 @@ describe('the compose file of the examples', () => {
 
   it('is healthy on a swarm before it has found the others, whom only healthy containers are told of', () => {
     const stack = parse(readFileSync(`${FOLDER}stack.yaml`, 'utf8')) as Compose
-    expect(stack.services['app']?.healthcheck.test.join()).to.include("/healthz/live'")
-    expect(readFileSync(`${FOLDER}${app.build}/server.ts`, 'utf8')).to.match(/case '\/healthz\/live': return cache\.libp2p\.status === 'started'/)
+    expect(stack.services['app']?.healthcheck.test.join()).to.include("/healthz'")
+    expect(readFileSync(`${FOLDER}${app.build}/server.ts`, 'utf8')).to.include("case '/healthz': return [200,").and.include('ifThere: true')
   })
 
   it('gives it a secret that is not in the repository', () => {

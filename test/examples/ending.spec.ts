@@ -18,7 +18,8 @@ async function isOpen (port: number): Promise<boolean> {
 describe('a server of the examples', function () {
   this.timeout(180_000)
 
-  for (const [file, signal] of [['kubernetes/server.ts', 'SIGTERM'], ['node-cluster/worker.js', 'SIGTERM'], ['pm2/server.js', 'SIGINT']] as const) {
+  // stopOnSignals ends the process by the signal; the other two end it themselves
+  for (const [file, signal, end] of [['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']], ['node-cluster/worker.js', 'SIGTERM', [0, null]], ['pm2/server.js', 'SIGINT', [0, null]]] as const) {
     it(`${file} ends in order when ${signal} comes twice`, async () => {
       const [port, cachePort] = [await freePort(), await freePort()]
       const server = spawn(process.execPath, ['--import', 'tsx', `${ROOT}examples/${file}`], {
@@ -30,14 +31,15 @@ describe('a server of the examples', function () {
         // a request under way, so that the second signal finds the process
         const client = connect(port, '127.0.0.1')
         await once(client, 'connect')
-        client.on('error', () => {}).resume()
+        const answer = once(client, 'data')
         client.write('GET /1 HTTP/1.1\r\n')
         const exit = once(server, 'exit')
         server.kill(signal)
         await until(async () => !await isOpen(port), { what: 'the server listens no more', timeout: 60_000 })
         server.kill(signal)
-        client.end('Host: 127.0.0.1\r\nConnection: close\r\n\r\n')
-        expect(await exit).to.deep.equal([0, null])
+        client.write('Host: 127.0.0.1\r\nConnection: close\r\n\r\n')
+        expect(String(await answer)).to.match(/^HTTP\/1.1 /)
+        expect(await exit).to.deep.equal(end)
       } finally {
         server.kill('SIGKILL')
       }

@@ -88,6 +88,6 @@ describe('the Kubernetes example at an empty API server', function () {
     await succeeds(`helm lint --strict examples/kubernetes/chart\n${commandsOf('With Helm')}`)
     expect(await made()).to.have.members(MADE)
     await succeeds('helm upgrade shop examples/kubernetes/chart --namespace shop --set replicas=5,memory=1Gi')
-    expect(await succeeds('kubectl set env deployment/shop --namespace shop --list')).to.include('MEMBERS=5')
+    expect(await succeeds('kubectl get deployment/shop --namespace shop --output yaml')).to.include('replicas: 5')
   })
 })

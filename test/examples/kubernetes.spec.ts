@@ -105,6 +105,16 @@ describe('the manifests of the Kubernetes example', function () {
     }
   })
 
+  it('send the app\'s traffic to no store, and let the app reach the stores', () => {
+    const [service, stores] = parseManifests(read('stores.yaml')) as [IService, IDeployment]
+    const labels = stores.spec?.template.metadata?.labels
+    const { podSelector, ingress, egress } = only<INetworkPolicy>('NetworkPolicy', 'shop').spec ?? {}
+    for (const selector of [only<IService>('Service', 'shop').spec?.selector, deployment.spec?.selector.matchLabels]) expect(labels).to.not.include(selector)
+    for (const selector of [podSelector, ingress?.[1]?.from?.[0]?.podSelector, egress?.[0]?.to?.[0]?.podSelector, stores.spec?.selector]) expect(labels).to.include(selector?.matchLabels)
+    expect(labels).to.include(service.spec?.selector)
+    expect(pod?.metadata?.labels).to.not.include(service.spec?.selector)
+  })
+
   it('name ports that the container has', () => {
     const probes = [container?.startupProbe, container?.readinessProbe, container?.livenessProbe].map(probe => probe?.httpGet?.port)
     const services = ['shop', 'shop-cache'].flatMap(name => only<IService>('Service', name).spec?.ports?.map(({ targetPort }) => targetPort) ?? [])
@@ -123,7 +133,6 @@ describe('the manifests of the Kubernetes example', function () {
     expect(service.spec?.ports?.[0]?.port).to.equal(ports.get('groupcache'))
     expect(env.get('CACHE_PORT')?.value).to.equal(`${ports.get('groupcache')}`)
     expect(env.get('PORT')?.value).to.equal(`${ports.get('http')}`)
-    expect(env.get('MEMBERS')?.value).to.equal(`${deployment.spec?.replicas}`)
   })
 
   it('hand over: nothing is cut short', () => {

@@ -7,7 +7,7 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: shop
+      app.kubernetes.io/part-of: shop
   policyTypes: ['Ingress', 'Egress']
   ingress:
     - ports:
@@ -16,7 +16,7 @@ spec:
     - from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: shop
+              app.kubernetes.io/part-of: shop
       ports:
         - protocol: TCP
           port: groupcache
@@ -24,7 +24,7 @@ spec:
     - to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: shop
+              app.kubernetes.io/part-of: shop
       ports:
         - protocol: TCP
           port: groupcache

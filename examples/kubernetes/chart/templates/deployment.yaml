@@ -21,6 +21,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/instance: {{ .Release.Name }}
+        # The network policy selects this label, which stores carry too.
+        app.kubernetes.io/part-of: {{ .Release.Name }}
     spec:
       # preStop 5 s, the requests that are under way, and up to 5 s of handing over (handOver.timeout)
       terminationGracePeriodSeconds: 45
@@ -55,8 +57,6 @@ spec:
             # SERVICE.NAMESPACE.svc.CLUSTER-DOMAIN of the headless service
             - name: CACHE_HOSTNAME
               value: {{ .Release.Name }}-cache.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
-            - name: MEMBERS
-              value: '{{ .Values.replicas }}'
             # for its answers
             - name: POD_NAME
               valueFrom:
@@ -70,19 +70,19 @@ spec:
           # a pod that has not started after a minute is started anew
           startupProbe:
             httpGet:
-              path: /healthz/live
+              path: /healthz
               port: http
             periodSeconds: 2
             failureThreshold: 30
           readinessProbe:
             httpGet:
-              path: /healthz/ready
+              path: /healthz
               port: http
             periodSeconds: 2
             failureThreshold: 2
           livenessProbe:
             httpGet:
-              path: /healthz/live
+              path: /healthz
               port: http
             periodSeconds: 10
             timeoutSeconds: 5

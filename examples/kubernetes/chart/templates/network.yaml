@@ -7,7 +7,7 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/instance: {{ .Release.Name }}
+      app.kubernetes.io/part-of: {{ .Release.Name }}
   policyTypes: ['Ingress', 'Egress']
   ingress:
     - ports:
@@ -16,7 +16,7 @@ spec:
     - from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/instance: {{ .Release.Name }}
+              app.kubernetes.io/part-of: {{ .Release.Name }}
       ports:
         - protocol: TCP
           port: groupcache
@@ -24,7 +24,7 @@ spec:
     - to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/instance: {{ .Release.Name }}
+              app.kubernetes.io/part-of: {{ .Release.Name }}
       ports:
         - protocol: TCP
           port: groupcache
