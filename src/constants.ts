@@ -238,11 +238,8 @@ export const BUSY_FOR = 3_000
 
 /** For this long after a change of the ring, former owners keep values for the new owners, which ask for them before they load. */
 export const TAKE_OVER_WINDOW = 60_000
-/**
- * For this long after a change of the ring, members still ask the former owner of a key: it has the value, and a process that has just started is
- * busy starting. Most moved values have arrived by then.
- */
-export const READ_DELAY = 3_000
+/** After a change of the ring, a former owner keeps handed-over values this long, for members that still ask it. */
+export const HANDED_OVER_TTL = 3_000
 /** Former owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
 /** Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets wait for a frozen owner. */

@@ -71,8 +71,12 @@ export class Admission {
     return this.#admit(address, { byUser: false })
   }
 
-  /** See Groupcache.setPeers. @param keep - ids of members that stay, listed or not */
-  async replace (peers: Iterable<string | Multiaddr>, keep: ReadonlySet<string> = new Set()): Promise<void> {
+  /**
+   * See Groupcache.setPeers, which changes the ring once, when all dials have ended.
+   *
+   * @param keep - for a list from discovery: ids of members that stay, listed or not. Its peers join as they answer
+   */
+  async replace (peers: Iterable<string | Multiaddr>, keep?: ReadonlySet<string>): Promise<void> {
     if (peers === null || typeof peers !== 'object' || !(Symbol.iterator in peers)) {
       throw new InvalidParametersError(`peers: expected an iterable of multiaddrs, got ${show(peers)}`)
     }
@@ -82,15 +86,17 @@ export class Admission {
     await this.#lists.run(() => this.#replace(list, keep))
   }
 
-  async #replace (peers: ReadonlyArray<string | Multiaddr>, keep: ReadonlySet<string>): Promise<void> {
+  async #replace (peers: ReadonlyArray<string | Multiaddr>, keep?: ReadonlySet<string>): Promise<void> {
     this.#checkOpen()
     const before = this.#init.view.members
-    const outcomes = await this.#addEach(peers)
+    const deferred: Array<() => void> = []
+    const outcomes = await this.#addEach(peers, keep === undefined ? { deferred } : {})
+    if (this.#init.isOpen()) for (const admit of deferred) admit()
     // a member that is listed and cannot be reached just now stays
     const listed = new Set(outcomes.map(({ id }) => id))
     for (const { self, peerId } of before) {
       const id = peerId.toString()
-      if (!self && !listed.has(id) && !keep.has(id)) this.#init.expel(id)
+      if (!self && !listed.has(id) && keep?.has(id) !== true) this.#init.expel(id)
     }
     throwFailures(outcomes)
   }
@@ -131,8 +137,8 @@ export class Admission {
   }
 
   #admit (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
-    // a caller with a signal gets a dial of its own: its abort must not fail other callers
-    if (options.signal !== undefined) return this.#reach(address, options)
+    // such a caller gets a dial of its own: it must neither fail nor delay other callers
+    if (options.signal !== undefined || options.deferred !== undefined) return this.#reach(address, options)
     const text = `${options.byUser ?? true} ${address.toString()}`
     const underWay = this.#underWay.get(text)
     if (underWay !== undefined) return underWay
@@ -141,7 +147,7 @@ export class Admission {
     return admitted
   }
 
-  async #reach (address: Multiaddr, { signal, byUser = true }: AdmissionOptions): Promise<PeerId> {
+  async #reach (address: Multiaddr, { signal, byUser = true, deferred }: AdmissionOptions): Promise<PeerId> {
     const { dialler, exchange, network } = this.#init
     let connection: Connection | undefined
     const removals = this.#removals
@@ -156,8 +162,10 @@ export class Admission {
       isOther = this.#init.isOther(record)
       if (isOther) throw new Error(`it is of another application, ${show(record.app)}, and neither has a \`cluster\` name`)
       await untilAborted(signal, network.peer(remotePeer).connect())
-      if ((this.#removedAt.get(record.id) ?? 0) > removals) throw new Error('it was removed meanwhile')
-      this.#init.admit(record, byUser)
+      const isRemoved = (): boolean => (this.#removedAt.get(record.id) ?? 0) > removals
+      if (isRemoved()) throw new Error('it was removed meanwhile')
+      if (deferred === undefined) this.#init.admit(record, byUser)
+      else deferred.push(() => { if (!isRemoved()) this.#init.admit(record, byUser) })
       this.#noteWhere(address, connection.remoteAddr, record.id, record.addresses)
       putLast(this.#answeredAt, address.toString(), { id: record.id, isStill: true }, MAX_MEMBERS)
       return remotePeer
@@ -186,7 +194,7 @@ export class Admission {
     if (peerIdIn(address) === undefined && !isItsOwn) this.#init.onElsewhere?.(address, id)
   }
 
-  #addEach (peers: ReadonlyArray<string | Multiaddr>): Promise<AdmissionOutcome[]> {
+  #addEach (peers: ReadonlyArray<string | Multiaddr>, options: AdmissionOptions): Promise<AdmissionOutcome[]> {
     return Promise.all(peers.map(async (peer): Promise<AdmissionOutcome> => {
       let id: string | undefined
       let isMember = false
@@ -196,7 +204,7 @@ export class Admission {
         const member = id === undefined ? undefined : this.#init.view.get(id)
         isMember = member !== undefined
         if (member !== undefined && this.#isSettled(address, member)) return { id }
-        return { id: (await this.#dials.run(() => this.#admit(address, {}))).toString() }
+        return { id: (await this.#dials.run(() => this.#admit(address, options))).toString() }
       } catch (err) {
         return isMember ? { id } : { id, error: err as Error }
       }
@@ -232,6 +240,8 @@ function withoutPeer (address: Multiaddr): string {
 
 export interface AdmissionOptions extends AbortOptions {
   byUser?: boolean
+  /** Receives the step that puts the peer on the ring, for the caller to run later. */
+  deferred?: Array<() => void>
 }
 
 interface AdmissionOutcome {

@@ -1,7 +1,7 @@
 // Remembers recent rings: when the ring changes, values are still at their former owners, and for a while new
 // owners fetch them from there.
 
-import { LEASE, MAX_PAST_RINGS, MISSED_MARGIN, READ_DELAY, TAKE_OVER_WINDOW } from '../constants.js'
+import { HANDED_OVER_TTL, LEASE, MAX_PAST_RINGS, MISSED_MARGIN, TAKE_OVER_WINDOW } from '../constants.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 import type { Clock, Timer } from '../clock.js'
@@ -14,7 +14,7 @@ export interface PastRingsInit {
   /** This node's groups. */
   groups: ReadonlyMap<string, Pick<GroupServer, 'hasCopies'>>
   clock: Clock
-  /** Members ask the present owners from now on; see {@link View.reader}. */
+  /** All members have had time to hear of the last change, and ask the present owners. */
   onSettled: () => void
   /** The ring has been quiet for so long that nobody comes for moved values any more. */
   onQuiet: () => void
@@ -75,7 +75,6 @@ export class PastRings {
 
   stop (): void {
     this.#past = []
-    this.#init.view.readBy = []
     this.#begunAt.clear()
     this.#startedAt = this.#joinedAt = this.#changedAt = -Infinity
     this.#stopTimers()
@@ -118,13 +117,9 @@ export class PastRings {
     const before = this.#present
     this.#present = view.rings(groups.keys())
     this.lost = this.#present.of(undefined).lostSince(before.of(undefined))
-    view.readBy = this.#past.filter(({ until }) => now - until < READ_DELAY).map(({ rings }) => rings)
     this.#stopTimers()
     this.#timers = [
-      clock.setTimeout(() => {
-        view.readBy = []
-        onSettled()
-      }, READ_DELAY),
+      clock.setTimeout(onSettled, HANDED_OVER_TTL),
       clock.setTimeout(() => {
         this.#past = []
         onQuiet()

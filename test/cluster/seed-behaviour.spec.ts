@@ -12,6 +12,23 @@ function groupAt (node: StandaloneGroupcache, options: Partial<GroupOptions<stri
   return node.group<string>('group', { load: key => `${key} from ${node.name}`, ...options })
 }
 
+/** Five members that do not know each other. */
+async function startStrangers (): Promise<[StandaloneGroupcache, ...StandaloneGroupcache[]]> {
+  const start = (i: number): Promise<StandaloneGroupcache> => startNode({ name: `n${i}`, membership: 'manual' })
+  return Promise.all([start(0), ...[1, 2, 3, 4].map(start)])
+}
+
+function keysOf (prefix: string): string[] {
+  return Array.from({ length: 30 }, (_, i) => `${prefix} ${i}`)
+}
+
+/** Gets new keys, half of them singly and half as a list. */
+async function expectLoadsAtOwners (group: Group<string>, prefix: string): Promise<void> {
+  const keys = keysOf(prefix)
+  const values = await Promise.all([...keys.slice(0, 15).map(key => group.get(key)), group.getMany(keys.slice(15))])
+  expect(values.flat()).to.deep.equal(keys.map(key => `${key} from ${group.owner(key).name}`))
+}
+
 describe('the behaviour of the reference implementation', () => {
   afterEach(stopNodes)
   afterEach(stopClusters)
@@ -27,29 +44,50 @@ describe('the behaviour of the reference implementation', () => {
   })
 
   it('setPeers routes to each owner, and stops routing to a dropped one', async () => {
-    const [a, b, c] = await Promise.all(['n0', 'n1', 'n2'].map(name => startNode({ name, membership: 'manual' }))) as [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
-    const [atA] = [a, b, c].map(node => groupAt(node, { hot: false })) as [Group<string>]
-    await a.setPeers([addressOf(b), addressOf(c)])
-    for (const name of ['n0', 'n1', 'n2']) {
-      const key = keyOwnedBy(name, atA)
-      expect(await atA.get(key)).to.equal(`${key} from ${name}`)
+    const [a, ...others] = await startStrangers()
+    const [group] = [a, ...others].map(node => groupAt(node, { hot: false })) as [Group<string>]
+    await a.setPeers(others.map(addressOf))
+    await expectLoadsAtOwners(group, 'first')
+    await a.setPeers(others.slice(0, 3).map(addressOf))
+    expect(a.members.map(member => member.name)).to.have.members(['n0', 'n1', 'n2', 'n3'])
+    await expectLoadsAtOwners(group, 'second')
+  })
+
+  it('setPeers changes the ring once, whatever it adds and drops', async () => {
+    const [a, ...others] = await startStrangers()
+    await a.setPeers(others.slice(0, 1).map(addressOf))
+    const rings: string[][] = []
+    a.addEventListener('ring:change', ({ detail }) => { rings.push(detail.members.map(({ name }) => name).sort()) })
+    await a.setPeers(others.slice(1).map(addressOf))
+    expect(rings).to.deep.equal([['n0', 'n2', 'n3', 'n4']])
+  })
+
+  it('peers that are added one by one load their keys at once, and a removal holds', async () => {
+    const [a, ...others] = await startStrangers()
+    let version = 1
+    const load = (node: StandaloneGroupcache) => (key: string) => `${key} from ${node.name}${version === 1 ? '' : ' again'}`
+    const [group] = [a, ...others].map(node => groupAt(node, { load: load(node) })) as [Group<string>]
+    for (const other of others) {
+      await a.addPeer(addressOf(other))
+      await expectLoadsAtOwners(group, other.name)
     }
-    const key = keyOwnedBy('n2', atA, 5_000)
-    await a.setPeers([addressOf(b)])
-    expect(a.members.map(member => member.name)).to.have.members(['n0', 'n1'])
-    expect(await atA.get(key)).to.not.equal(`${key} from n2`)
+    version = 2
+    for (const key of keysOf('n4')) {
+      await group.remove(key)
+      expect(await group.get(key)).to.equal(`${key} from ${group.owner(key).name} again`)
+    }
   })
 
   it('setPeers adds the healthy peers although one is not, and names the one that is not', async () => {
-    const [a, b] = await Promise.all(['a', 'b'].map(name => startNode({ name, membership: 'manual' }))) as [StandaloneGroupcache, StandaloneGroupcache]
+    const [a, ...others] = await startStrangers()
     const dead = await startNode({ membership: 'manual' })
     const deadAddress = addressOf(dead)
     await dead.stop()
-    const failure = await a.setPeers([deadAddress, addressOf(b), 'nonsense']).then(() => undefined, (err: unknown) => err)
+    const failure = await a.setPeers([deadAddress, ...others.map(addressOf), 'nonsense']).then(() => undefined, (err: unknown) => err)
     expect(failure).to.be.instanceOf(AggregateError)
     expect((failure as AggregateError).errors.map((err: Error) => err.name)).to.have.members(['PeerUnreachableError', 'InvalidParametersError'])
     expect((failure as AggregateError).message).to.include(deadAddress)
-    expect(a.members.map(member => member.name)).to.have.members(['a', 'b'])
+    expect(a.members.map(member => member.name)).to.have.members(['n0', 'n1', 'n2', 'n3', 'n4'])
   })
 
   it('setPeers ignores its own address and keeps a listed member that is away', async () => {
@@ -61,9 +99,9 @@ describe('the behaviour of the reference implementation', () => {
   })
 
   it("a loader's error reaches the caller, at the owner and from afar", async () => {
-    const nodes = await testNodes(2)
+    const nodes = await testNodes(5)
     const [here] = nodes.map(node => groupAt(node, { load: key => { throw new RangeError(`no ${key} at ${node.name}`) } })) as [Group<string>]
-    for (const name of ['n0', 'n1']) {
+    for (const { name } of nodes) {
       const key = keyOwnedBy(name, here)
       const failure = await here.get(key).then(() => undefined, (err: unknown) => err)
       expect(failure, name).to.be.instanceOf(LoadError)
@@ -109,7 +147,7 @@ describe('the behaviour of the reference implementation', () => {
   })
 
   it('the owner caches', async () => {
-    const nodes = await testNodes(2)
+    const nodes = await testNodes(5)
     const [here, there] = nodes.map(node => groupAt(node, { hot: false })) as [Group<string>, Group<string>]
     const key = keyOwnedBy('n1', here)
     for (let i = 0; i < 3; i++) await here.get(key)
@@ -119,7 +157,7 @@ describe('the behaviour of the reference implementation', () => {
   })
 
   it('the hot cache answers, until its TTL ends', async () => {
-    const nodes = await testNodes(2)
+    const nodes = await testNodes(5)
     const [here, there] = nodes.map(node => groupAt(node, { hot: { ttl: 400 } })) as [Group<string>, Group<string>]
     const key = keyOwnedBy('n1', here)
     await here.get(key)
@@ -132,7 +170,7 @@ describe('the behaviour of the reference implementation', () => {
   })
 
   it('remove reaches the owner and the copy here', async () => {
-    const nodes = await testNodes(2)
+    const nodes = await testNodes(5)
     const [here, there] = nodes.map(node => groupAt(node)) as [Group<string>, Group<string>]
     const key = keyOwnedBy('n1', here)
     await here.get(key)

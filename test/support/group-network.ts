@@ -275,10 +275,6 @@ export class GroupNode implements Peers {
     return !this.members.includes(id)
   }
 
-  reader (): string | undefined {
-    return this.owner()
-  }
-
   successor (): string | undefined {
     return this.ring[1]
   }

@@ -76,15 +76,6 @@ describe('the keys of a batch that one member owns', () => {
     })
   }
 
-  it('leave no copies where that member was their owner until a moment ago, and has not heard of the change', async () => {
-    const { net, a, b } = pair({}, 'c')
-    await b.getMany(KEYS)
-    net.setRing(['c', 'b', 'a'], 'a')
-    Object.assign(net.node('a'), { former: { id: 'b', since: net.clock.now() }, reader: () => 'b' })
-    expect(await a.getMany(KEYS)).to.deep.equal(['k1 from b', 'k2 from b', 'k3 from b'])
-    expect([net.requests, a.stats().hotItems]).to.deep.equal([['a→b get-many k1,k2,k3'], 0])
-  })
-
   it('go where single gets go when it cannot be reached', async () => {
     const { net, a, b } = pair()
     await b.getMany(KEYS)
