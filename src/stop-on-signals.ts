@@ -43,21 +43,18 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
     if (toldAt !== undefined) {
       if (!insists(signal, toldAt)) return
       listenNoMore()
-      if (process.listenerCount(signal) === 0) endBy(signal)
+      endBy(signal)
       return
     }
     toldAt = performance.now()
     // counted now, because other listeners may have been added with `once`
-    const hasOthers = listenersOfOthers(signal) > 0
+    const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
     all.stopping++
     const stopping = ending.server === undefined ? node.stop() : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
     stopping.catch((err: unknown) => { process.emitWarning(`the node could not be stopped: ${String(err)}`, warningOf('GROUPCACHE_STOP_FAILED')) }).finally(() => {
       listenNoMore()
-      all.stopping--
       // of several nodes the last one to stop ends the process
-      if (all.stopping > 0 || process.listenerCount(signal) > 0) return
-      if (hasOthers) process.kill(process.pid, signal)
-      else endBy(signal)
+      if (--all.stopping === 0) endBy(signal, !hasOthers)
     })
   }
   all.listeners.add(onSignal)
@@ -74,12 +71,26 @@ export function insists (signal: NodeJS.Signals, toldAt: number): boolean {
   return signal === 'SIGINT' && performance.now() >= toldAt + SAME_SIGNAL
 }
 
-function listenersOfOthers (signal: NodeJS.Signals): number {
-  return process.listeners(signal).filter(listener => !all.listeners.has(listener)).length
+/** Where versions 4 and 3 of signal-exit count their listeners. Each version reads this of the others. */
+const signalExit = globalThis as Record<symbol, { count: number } | undefined> & {
+  process: { __signal_exit_emitter__?: { count: number } }
 }
 
-function endBy (signal: NodeJS.Signals): void {
+/** Whether one of these listeners handles the signal. Those of signal-exit do nothing while anyone else listens. */
+function hasHandler (listeners: readonly unknown[]): boolean {
+  const [v4, v3] = [signalExit[Symbol.for('signal-exit emitter')], signalExit.process.__signal_exit_emitter__]
+  return listeners.length > (v4?.count ?? 0) + (v3?.count ?? 0)
+}
+
+/**
+ * Ends the process by a signal, unless the application handles that signal.
+ *
+ * @param mayExit - whether to exit if the signal has no effect, as in the first process of a container
+ */
+export function endBy (signal: NodeJS.Signals, mayExit = true): void {
+  if (hasHandler(process.listeners(signal))) return
+  // signal-exit now runs its callbacks and raises the signal itself, unless a callback takes over by returning true
+  if (process.emit(signal, signal) && process.pid !== 1) return
   process.kill(process.pid, signal)
-  // only reached where the signal was ignored: the first process of a container gets only signals that it listens for
-  setTimeout(() => { process.exit(128 + constants.signals[signal]) }, IGNORED_AFTER)
+  if (mayExit) setTimeout(() => { process.exit(128 + constants.signals[signal]) }, IGNORED_AFTER)
 }

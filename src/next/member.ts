@@ -4,7 +4,7 @@ import { constants } from 'node:os'
 import { serveOptions } from '../cli/serve.js'
 import { createGroupcache } from '../index.js'
 import { messageOf } from '../errors.js'
-import { insists } from '../stop-on-signals.js'
+import { endBy, insists } from '../stop-on-signals.js'
 import { BuildSite, Site, warn } from './entries.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from '../interface/groupcache.js'
 
@@ -82,7 +82,7 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     for (const each of held) process.on(each.signal, each.listener)
     for (const each of held) if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
     // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at work
-    if (process.listenerCount(signal) === 0 && !held.some(each => each.signal === signal)) process.kill(process.pid, signal)
+    if (!held.some(each => each.signal === signal)) endBy(signal)
   }
   const onSignal = (signal: NodeJS.Signals): void => {
     if (toldAt !== undefined) {

@@ -1,10 +1,11 @@
 // A process with a listener like that of a Next.js server, and a member that is started as in instrumentation.js.
 
+import { onExit } from 'signal-exit'
 import { startMember } from '../../src/next/index.js'
 
 // with 'once', a listener that cleans up and sends the signal again
 if (process.argv[2] === 'once') process.once('SIGTERM', () => { setImmediate(() => { process.stdout.write('cleaned up'); process.kill(process.pid, 'SIGTERM') }) })
-else process.on('SIGTERM', end)
+else if (process.argv[2] === undefined) process.on('SIGTERM', end)
 
 function end (): void {
   group?.get('k').then(() => 'still a member', (err: unknown) => (err as Error).name).then(state => {
@@ -16,10 +17,12 @@ function end (): void {
 const cache = await startMember({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
 const group = cache?.group('g')
 process.stdout.write(`${String(await startMember() === cache)} `)
+// a dependency of a route is loaded after the member has started
+if (process.argv[2] === 'signal-exit') onExit(() => { process.stdout.write('cleaned up') })
 setInterval(() => {}, 1_000)
 // a supervisor and npm each send it
 process.kill(process.pid, 'SIGTERM')
-if (process.argv[2] !== 'once') {
+if (process.argv[2] === undefined) {
   process.kill(process.pid, 'SIGTERM')
   setTimeout(() => { process.kill(process.pid, 'SIGTERM') }, 1)
 }

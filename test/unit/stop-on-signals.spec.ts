@@ -93,6 +93,17 @@ describe('stopping on a signal', () => {
     }
   }))
 
+  it('passes the signal on to the listener of signal-exit 3, which acts only when it is alone', async () => {
+    const listenerCounts: number[] = []
+    const listener = (): void => { listenerCounts.push(process.listenerCount('SIGUSR2')) }
+    Reflect.set(process.on('SIGUSR2', listener), '__signal_exit_emitter__', { count: 1 })
+    stopOnSignals({ stop: async () => {} }, ['SIGUSR2'])
+    process.emit('SIGUSR2', 'SIGUSR2')
+    await settled()
+    Reflect.deleteProperty(process.off('SIGUSR2', listener), '__signal_exit_emitter__')
+    expect(listenerCounts).to.deep.equal([2, 1])
+  })
+
   it('has a web server answer first, although clients keep their connections', () => withoutKilling(async killed => {
     const agent = new Agent({ keepAlive: true })
     const reached = Promise.withResolvers<void>()
