@@ -131,7 +131,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
 
     /** The id of a page includes its build. The answer of a fetch is valid for every build. */
     async #id (key: string, isFetch: boolean): Promise<string> {
-      return isFetch || this.#folder === undefined ? `fetch ${key}` : `page ${await buildId(this.#folder)} ${key}`
+      return isFetch || this.#folder === undefined ? `fetch ${key}` : `page ${(await buildOf(this.#folder)).id} ${key}`
     }
   }
 }
@@ -180,18 +180,33 @@ interface Meta {
 }
 
 interface Manifest {
+  readonly deploymentId?: string
   readonly routes?: Readonly<Record<string, { readonly initialRevalidateSeconds?: number | false, readonly initialExpireSeconds?: number }>>
 }
 
 const FOLDERS: Readonly<Record<string, string>> = { APP_PAGE: 'app', APP_ROUTE: 'app', PAGES: 'pages' }
 
-/** Read once for each folder: builds do not change. */
-const manifests = new Map<string, Promise<Manifest>>()
-const buildIds = new Map<string, Promise<string>>()
+/** What the handler needs to know of a build. */
+interface Build extends Manifest { readonly id: string }
 
-/** Tells the pages of one build from those of another. */
-function buildId (serverDistDir: string): Promise<string> {
-  return once(buildIds, serverDistDir, () => readFile(join(serverDistDir, '..', 'BUILD_ID'), 'utf8'), '')
+/** By `serverDistDir`. Each is read once: builds do not change. */
+const builds = new Map<string, Promise<Build>>()
+
+function buildOf (serverDistDir: string): Promise<Build> {
+  const build = builds.get(serverDistDir) ?? readBuild(serverDistDir)
+  builds.set(serverDistDir, build)
+  return build
+}
+
+/**
+ * The id tells releases apart. With `deploymentId`, all builds have the same BUILD_ID. Pages refer to their scripts by
+ * the deployment id, which the environment of the server may set to another one than that of the build.
+ */
+async function readBuild (serverDistDir: string): Promise<Build> {
+  const files = ['BUILD_ID', 'routes-manifest.json', 'prerender-manifest.json']
+  const [id, ...manifests] = await Promise.all(files.map(file => read(join(serverDistDir, '..', file))))
+  const [routes, prerender] = manifests.map(bytes => JSON.parse(String(bytes ?? '{}')) as Manifest)
+  return { ...prerender, id: [id, routes?.deploymentId, process.env.NEXT_DEPLOYMENT_ID].filter(Boolean).join(' ') }
 }
 
 /** Reads a page, or the answer of a route handler, from the build. Undefined if the build does not have it. */
@@ -237,27 +252,17 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
 
 /** The lifetime of a page according to the build's manifest; undefined if the page is not listed. */
 async function builtLifetime (serverDistDir: string, path: string): Promise<CacheControl | undefined> {
-  const { routes } = await once(manifests, serverDistDir, async () => JSON.parse(await readFile(join(serverDistDir, '..', 'prerender-manifest.json'), 'utf8')) as Manifest, {})
+  const { routes } = await buildOf(serverDistDir)
   const route = routes?.[path === '/index' ? '/' : path]
   return route === undefined ? undefined : { revalidate: route.initialRevalidateSeconds, expire: route.initialExpireSeconds }
 }
 
+/** @returns undefined if the file does not exist */
 async function read (file: string): Promise<Buffer | undefined> {
-  return orElse(() => readFile(file), undefined)
-}
-
-function once<T> (known: Map<string, Promise<T>>, key: string, make: () => Promise<T>, otherwise: T): Promise<T> {
-  const value = known.get(key) ?? orElse(make, otherwise)
-  known.set(key, value)
-  return value
-}
-
-/** @param otherwise - the result if the file does not exist */
-async function orElse<T> (make: () => Promise<T>, otherwise: T): Promise<T> {
   try {
-    return await make()
+    return await readFile(file)
   } catch (err) {
-    if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'].includes((err as NodeJS.ErrnoException).code ?? '')) return otherwise
+    if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'].includes((err as NodeJS.ErrnoException).code ?? '')) return undefined
     throw err
   }
 }

@@ -32,11 +32,11 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       made = { ...entry, bytes: Buffer.from(await new Response(value).arrayBuffer()) }
     } catch {
       // the function has thrown; Next.js passes the error to its caller
-      await entries?.fail(`use ${key}`)
+      await entries?.fail(idOf(key))
       return
     }
     const ttl = made.expire < YEAR ? made.expire * SECOND : undefined
-    await entries?.set(`use ${key}`, { ...made, timestamp: made.timestamp - clockOfNext() }, { ttl, tags: made.tags, since: made.timestamp - performance.timeOrigin })
+    await entries?.set(idOf(key), { ...made, timestamp: made.timestamp - clockOfNext() }, { ttl, tags: made.tags, since: made.timestamp - performance.timeOrigin })
   }
 
   return {
@@ -46,7 +46,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const { entries, revalidations } = site
       await revalidations.caughtUp()
       const isGood = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean => !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
-      const found = await entries.get<FunctionEntry>(`use ${key}`, isGood, { sort: `use ${key}`, patience: PATIENCE, isTold: true, storing: storing.get(key) })
+      const found = await entries.get<FunctionEntry>(idOf(key), isGood, { sort: idOf(key), patience: PATIENCE, isTold: true, storing: storing.get(key) })
       if (found === undefined) return undefined
       const { madeAt, bytes, took, timestamp, ...entry } = found
       const tags = [...entry.tags, ...softTags]
@@ -55,7 +55,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const answer = { ...entry, tags: [...entry.tags], timestamp: timestamp + clockOfNext(), value: new Blob([bytes]).stream() }
       if (!isRevalidated && timestamp + lifetime >= Date.now()) return answer
       // Next.js serves an entry that is past its lifetime, and renews it
-      if (lifetime <= 0 || await entries.mayRenew(`use ${key}`, found)) return isRevalidated ? { ...answer, revalidate: -1 } : answer
+      if (lifetime <= 0 || await entries.mayRenew(idOf(key), found)) return isRevalidated ? { ...answer, revalidate: -1 } : answer
       revalidations.lend(tags, madeAt)
       // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now: Next.js compares the timestamp with revalidations of this request
       return { ...answer, timestamp: Math.max(answer.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
@@ -83,6 +83,11 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       await current()?.revalidations.revalidate(tags, durations)
     }
   }
+}
+
+/** Next.js 16.2 tells releases apart by the BUILD_ID in the key, although that is this constant with `deploymentId`. */
+function idOf (key: string): string {
+  return key.includes('build-TfctsWXpff2fKS') ? `use ${process.env.NEXT_DEPLOYMENT_ID} ${key}` : `use ${key}`
 }
 
 /** Milliseconds by which the monotonic clock of Next.js is ahead of the system's clock, which may be set. */

@@ -165,6 +165,35 @@ describe('groupcache/next', () => {
     expect(await a.request(one).get('/../../one/BUILD_ID', PAGE)).to.equal(null)
   })
 
+  describe('with deploymentId, which makes BUILD_ID a constant', () => {
+    const BUILD_ID = 'build-TfctsWXpff2fKS'
+    afterEach(() => { delete process.env.NEXT_DEPLOYMENT_ID })
+
+    async function release (name: string, deploymentId: string): Promise<string> {
+      const server = await build(name)
+      await writeFile(join(server, '..', 'BUILD_ID'), BUILD_ID)
+      await writeFile(join(server, '..', 'routes-manifest.json'), JSON.stringify({ deploymentId }))
+      return server
+    }
+
+    it('shares pages within a release only, whether its id is set for the build or for the server', async () => {
+      await a.request(await release('v1', 'v1')).set('/item', page('of v1'), { cacheControl: FOR_EVER })
+      expect(htmlOf(await b.request(await release('copy of v1', 'v1')).get('/item', PAGE))).to.equal('of v1')
+      expect(await b.request(await release('v2', 'v2')).get('/item', PAGE)).to.equal(null)
+      process.env.NEXT_DEPLOYMENT_ID = 'v3'
+      expect(await b.request(await release('v1 deployed as v3', 'v1')).get('/item', PAGE)).to.equal(null)
+    })
+
+    it('shares results of "use cache" within a release only', async () => {
+      const key = JSON.stringify([BUILD_ID, 'function', []])
+      process.env.NEXT_DEPLOYMENT_ID = 'v1'
+      await a.use.set(key, Promise.resolve(made('of v1')))
+      expect(await textOf(await b.use.get(key))).to.equal('of v1')
+      process.env.NEXT_DEPLOYMENT_ID = 'v2'
+      expect(await b.use.get(key)).to.equal(undefined)
+    })
+  })
+
   it('takes for new what is made right after a revalidation', async () => {
     for (let i = 0; i < 100; i++) {
       await a.request().revalidateTag('often')
