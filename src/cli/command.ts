@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
+import { parseEnv } from 'node:util'
 import { warningOf } from '../errors.js'
 import type { ParseArgsConfig } from 'node:util'
 
@@ -70,10 +71,11 @@ export function helpOf ({ name, args, summary, details, flags }: Command): strin
   return [usage, '', summary, ...(details === undefined ? [] : ['', details]), '', 'Options:', ...lines.map(([flag, help]) => flag.padEnd(width) + help), '  -h, --help'.padEnd(width) + 'this text'].join('\n')
 }
 
-/** `NAME=value` with or without quotes, as files of environment variables have it. */
-const ASSIGNMENT = /^(?:export\s+)?[A-Za-z_]\w*=(["']?)([^=].*)\1$/
-/** The least length of a secret; see {@link MIN_SECRET_BYTES} */
-const MIN_LENGTH = 8
+/**
+ * A line of an env file. A bare secret may have `=` too, as base64 does. So the name has to look like a variable's,
+ * or the value has to be long enough for a secret.
+ */
+const ASSIGNMENT = /^(?:export\s+)?(?:(?:[A-Z_]+|[a-z_]+|[A-Z\d]+_[A-Z\d_]+) *=(?!=)|[A-Za-z_]\w*=[^=].{7})/m
 
 /** @param what - the option that names the file @throws CliError */
 export async function readText (file: string, what: string): Promise<string> {
@@ -88,7 +90,7 @@ export async function readText (file: string, what: string): Promise<string> {
  * machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the file of `GROUPCACHE_TOKEN_FILE`, else the file that a
  * configuration names.
  *
- * @returns for a file: first the secret without what editors and other programs put around it; then, if it differs, the text as it is, which members of protocol 1.0 take for the secret
+ * @returns for a file: the secret in it; then, if it differs, the whole text, which earlier releases take for the secret
  * @throws CliError
  */
 export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { env }: Shell, configured?: string): Promise<string[]> {
@@ -101,10 +103,21 @@ export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { 
   if (file === undefined) return value === undefined ? [] : [value]
   const bytes = await read(file, `${name}-file`)
   const asIs = bytes.toString().replace(/\r?\n$/, '')
-  const text = (decoded(bytes) ?? westernText(bytes, file) ?? asIs).trim()
-  if (text === '') throw new CliError(`--${name}-file: ${file} is empty`)
-  const meant = ASSIGNMENT.exec(text)?.[2] ?? text
-  return [...new Set([meant.length < MIN_LENGTH ? text : meant, asIs])]
+  const text = decoded(bytes) ?? westernText(bytes, file)
+  const secret = text === undefined ? asIs.trim() : secretIn(text.trim(), variable)
+  if (secret === undefined) throw new CliError(`--${name}-file: expected ${variable} among the variables in ${file}`)
+  if (secret === '') throw new CliError(`--${name}-file: the ${name} in ${file} is empty`)
+  return [...new Set([secret, asIs])]
+}
+
+/** Reads a text without its comment lines: of an env file `variable`, or else its only variable, if it has one. */
+function secretIn (text: string, variable: string): string | undefined {
+  // a single word is a secret even if it begins with #
+  const content = /[\s=]/.test(text) ? text.replaceAll(/^\s*#.*\s*/gm, '').trim() : text
+  if (!ASSIGNMENT.test(content)) return content
+  const variables = parseEnv(content) as NodeJS.Dict<string>
+  const values = Object.values(variables)
+  return variables[variable] ?? (values.length === 1 ? values[0] : undefined)
 }
 
 /** Characters that no token has, by kind. The first that fits is named. */

@@ -133,6 +133,39 @@ describe('the files of the program, as people save them', () => {
     // bytes are a secret, too
     expect((await options(Buffer.from('ffeeddccbbaa998801', 'hex'), 'secret-file')).node.secret).to.be.a('string')
   })
+
+  it('may be env files, with comments and other variables', async () => {
+    const files = [
+      '# ours\nthe-real-secret\n',
+      '# ours\r\nCACHE_SECRET=the-real-secret\r\n  # until May\r\n',
+      'GROUPCACHE_SECRET=the-real-secret # until May',
+      'export K8S_SECRET = \'the-real-secret\'',
+      'A=\n  # GROUPCACHE_SECRET=old\nGROUPCACHE_SECRET="the-real-secret"\nGROUPCACHE_TOKEN=the-real-token'
+    ]
+    for (const file of files) expect((await options(file, 'secret-file')).node.secret?.[0], file).to.equal('the-real-secret')
+    expect((await options(files.at(-1) as string, 'token-file')).door.token).to.equal('the-real-token')
+    // too short, which createGroupcache refuses
+    expect((await options('GROUPCACHE_SECRET=todo', 'secret-file')).node.secret?.[0]).to.equal('todo')
+  })
+
+  it('are refused if they are templates that were not filled in', async () => {
+    const templates = [
+      'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in',
+      '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET=\nOTHER=something-else'
+    ]
+    for (const file of templates) {
+      expect((await rejection(options(file, 'secret-file'))).message, file).to.match(/the secret in .* is empty$/)
+    }
+    const { message } = await rejection(options('ONE=something\nOTHER=something-else', 'token-file'))
+    expect(message).to.match(/^--token-file: expected GROUPCACHE_TOKEN among the variables in /)
+  })
+
+  it('may be bare secrets that resemble a variable or a comment', async () => {
+    const base64 = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA='
+    for (const secret of [base64, `${'Ab'.repeat(32)}\n${base64}`, 'JBSWY3DPEHPK3PX=', '#r4nd0m!pw', 'r4nd0m#Pw=1']) {
+      expect((await options(`${secret}\n`, 'secret-file')).node.secret).to.equal(secret)
+    }
+  })
 })
 
 describe('what people type', () => {
