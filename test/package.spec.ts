@@ -166,10 +166,13 @@ describe('the package', function () {
       console.log(await cache.group('g', { load: () => new Error().stack }).get('k'))
       await cache.stop()
     })`
-    expect(await run('--eval', code)).to.include('at LoadRun.settle ')
+    const [, className = '', method = ''] = /at ([A-Z]\w{3,})\.(\w+) \(.*\bdist\//.exec(await run('--eval', code)) ?? expect.fail('no frame names a class')
     for (const flag of ['--enable-source-maps', '--import=tsx']) {
-      const [, line] = /LoadRun\.settle .*load-run\.ts:(\d+)/.exec(await run(flag, '--eval', code)) ?? []
-      expect(readFileSync(join(ROOT, 'src/group/load-run.ts'), 'utf8').split('\n')[Number(line) - 1], flag).to.include('new Promise')
+      const frame = new RegExp(`at ${className}\\.${method} \\(.*\\b(src/.+\\.ts):(\\d+)`).exec(await run(flag, '--eval', code))
+      const [, file = '', line] = frame ?? expect.fail(`${flag}: no frame of ${className}.${method} names a source file`)
+      const above = readFileSync(join(ROOT, file), 'utf8').split('\n').slice(0, Number(line))
+      expect(above.findLast(text => /^(export )?class /.test(text)), flag).to.include(`class ${className}`)
+      expect(above.findLast(text => /^ {2}\w/.test(text)), flag).to.include(method)
     }
   })
 

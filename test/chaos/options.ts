@@ -18,7 +18,7 @@ failing loader, and a network that resets, cuts, delays, corrupts and swallows. 
   --help
 
 Schedules in network namespaces need root; without it they are left out, and said to be.
-CHAOS_MUTATION=name breaks something on purpose: see test/chaos/worker-mutations.ts.
+CHAOS_MUTATION=name breaks something on purpose: see test/support/chaos-mutations.ts.
 CHAOS_SNAPSHOTS=folder has members whose gets do not end write their heap there.
 `
 

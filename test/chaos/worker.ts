@@ -13,7 +13,7 @@ import { WaitingTimers } from '../support/timers.js'
 import { valueOf } from '../support/traffic.js'
 import { GROUPS, LOAD_TIMEOUT } from './reports.js'
 import { WorkerLoad } from './worker-load.js'
-import { mutate } from './worker-mutations.js'
+import { mutate } from '../support/chaos-mutations.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 import type { ChaosCalls, GroupPlan, WorkerReport } from './reports.js'
 

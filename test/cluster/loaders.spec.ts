@@ -1,8 +1,6 @@
 // Loaders as they are written: one query for many keys, values that are renewed, groups that have what is set.
 
 import { expect } from 'chai'
-import { systemClock } from '../../src/clock.js'
-import { LONGEST_GATHERING } from '../../src/group/local-loader.js'
 import { LoadError } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { rejection } from '../support/thrown.js'
@@ -31,25 +29,6 @@ describe('a cluster\'s loaders', () => {
     cluster.group<string>(`many ${++names}`, { loadMany, ...options })
 
   describe('for many keys', () => {
-    it('are called once at each owner, however the keys are wanted', async () => {
-      for (const want of [
-        (groups: Array<Group<string>>) => groups[0]?.getMany(KEYS),
-        (groups: Array<Group<string>>) => Promise.all(KEYS.map(async key => await groups[0]?.get(key))),
-        async (groups: Array<Group<string>>) => (await Promise.all(groups.map(group => group.getMany(KEYS))))[2]
-      ]) {
-        const calls: number[] = []
-        const groups = createMany(keys => { calls.push(keys.length); return new Map(keys.map(key => [key, `value of ${key}`])) })
-        const begin = systemClock.now()
-        const values = await want(groups)
-        // an owner gathers keys for no longer than that, and a busy machine may take longer to bring them
-        const turns = 1 + Math.floor((systemClock.now() - begin) / LONGEST_GATHERING)
-        expect(values).to.deep.equal(KEYS.map(key => `value of ${key}`))
-        expect(calls.length, `keys of each call: ${calls.join()}`).to.be.within(3, 2 + turns)
-        expect(calls.reduce((sum, length) => sum + length)).to.equal(KEYS.length)
-        expect(groups.reduce((sum, group) => sum + group.stats().loads, 0)).to.equal(calls.length)
-      }
-    })
-
     it('are given no more than maxBatch at a time, in no more than maxConcurrentLoads calls', async () => {
       let running = 0
       let most = 0

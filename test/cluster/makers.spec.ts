@@ -1,16 +1,14 @@
 // Values that callers make themselves, and old values while new ones are made.
 
 import { expect } from 'chai'
-import { Claims } from '../../src/group/claims.js'
 import { LoadError, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { RPC } from '../../src/tracing.js'
 import { settled } from '../support/fake-clock.js'
-import { keyOwnedBy, startCluster, startNode, stopNodes } from '../support/nodes.js'
-import { patch } from '../support/patch.js'
+import { startNode, stopNodes } from '../support/nodes.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
-import type { Claim, Group, StandaloneGroupcache } from '../../src/index.js'
+import type { Claim, Group } from '../../src/index.js'
 import type { TestCluster } from '../../src/testing/index.js'
 import type { RpcTrace } from '../../src/tracing.js'
 
@@ -45,27 +43,6 @@ describe('values that callers make', () => {
         expect(await groups[1].getOrSet(key, make)).to.equal('made 1')
         await groups[0].remove(key)
         expect(await groups[1].getOrSet(key, make)).to.equal('made 2')
-      }
-    })
-
-    it('are made at once where the answer to the claim is lost with its connection', async () => {
-      const [near, far] = await startCluster(2) as [StandaloneGroupcache, StandaloneGroupcache]
-      const [group] = [near, far].map(node => node.group<string>('lost', { loadTimeout: 600_000 })) as Groups
-      await until(() => Array.from({ length: 20 }, (_, i) => group.owner(`k${i}`).name).includes('n1'), { what: 'the other member is known to have the group' })
-      const key = keyOwnedBy('n1', group)
-      const granted: number[] = []
-      const restore = patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, ...args) {
-        const id = await original.apply(this, args)
-        if (granted.push(id) === 1) for (const connection of far.libp2p.getConnections()) connection.abort(new Error('cut'))
-        return id
-      })
-      try {
-        const claim = await claimed(group.claim(key, { timeout: 10_000 }))
-        const next = group.claim(key)
-        expect(await claim.set('made'), 'the value is kept').to.equal(true)
-        expect([await next, granted[1]]).to.deep.equal([{ value: 'made' }, granted[0]])
-      } finally {
-        restore()
       }
     })
 
@@ -127,16 +104,6 @@ describe('values that callers make', () => {
       expect([tries, new Set(failed.map(({ message }) => message)).size]).to.deep.equal([1, 1])
       await group.remove(key)
       expect(await group.getOrSet(key, () => 'made')).to.equal('made')
-    })
-
-    it('fail for all who wait together where no closure may run: a crowd would else wake itself once for each of its callers', async () => {
-      const [group] = create({ errorTtl: 60_000 })
-      const key = cluster.keyOwnedBy(1)
-      let claims = 0
-      const restore = patch(Claims<unknown>, 'claim', claim => function (this: Claims<unknown>, key) { claims++; return claim.call(this, key) })
-      const failed = await Promise.all(Array.from({ length: 100 }, () => rejection(group.getOrSet(key, () => { throw new Error('the bank is closed') })))).finally(restore)
-      for (const failure of failed) expect(failure).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
-      expect(claims).to.equal(2)
     })
 
     it('are made by the next caller of the same process when the closure of the first one fails', async () => {

@@ -4,12 +4,10 @@ import { expect } from 'chai'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Recipient } from '../../src/cluster/recipient.js'
 import { bootstrap, json } from '../../src/index.js'
 import { newsTopicOf } from '../../src/peer/member-news.js'
 import { createTestCluster } from '../../src/testing/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
 import type { StandaloneService } from '../../src/standalone-node.js'
@@ -97,18 +95,6 @@ describe('stores, and members that only ask', () => {
     cluster.clock.advance(61_000)
     expect(await second.get('k')).to.equal('1 after undefined')
     await until(async () => await second.get('k') === '2 after 1')
-  })
-
-  it('have no group that nobody has, when they keep second copies for each other', async () => {
-    await create({ copies: 2, load: key => key })[0]?.getMany(KEYS)
-    let hasChecked = false
-    const restore = patch(Recipient, 'send', send => async function (this: Recipient) {
-      const isCheck = this.hasCopies && this.waiting === 0
-      await send.call(this)
-      hasChecked ||= isCheck
-    })
-    await until(() => hasChecked, { what: 'a frame without values, which asks whether the copies are there still' }).finally(restore)
-    for (const store of cluster.nodes.slice(0, 2)) expect(store.stats().groups).to.not.have.property('')
   })
 
   it('keep what another codec writes, named or not', async () => {

@@ -22,6 +22,8 @@ import type { StandaloneService } from '../../src/standalone-node.js'
 import type { MemoryHost, WireEnd } from '../../src/testing/network.js'
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'>
+/** With `load: undefined` the group has no loader. */
+export type TestGroupOptions<V = string> = Omit<GroupOptions<V>, 'load'> & { load?: GroupOptions<V>['load'] | undefined }
 /** The same options for all members, or a function of the member's name. */
 type PerMember<Options, Name> = Options | ((member: Name) => Options)
 
@@ -167,7 +169,7 @@ export class VirtualCluster<Name extends string> {
    *
    * @param options - a function may return undefined for a member that lacks the group
    */
-  async group<V = string> (options: PerMember<GroupOptions<V> | undefined, Name> = {}): Promise<Record<Name, Group<V>>> {
+  async group<V = string> (options: PerMember<TestGroupOptions<V> | undefined, Name> = {}): Promise<Record<Name, Group<V>>> {
     const optionsOf = (member: Name): GroupOptions<unknown> | undefined => {
       const own = (typeof options === 'function' ? options(member) : options) as GroupOptions<unknown> | undefined
       if (own === undefined || 'load' in own || 'loadMany' in own) return own

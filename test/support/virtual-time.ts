@@ -54,7 +54,7 @@ export class VirtualClock {
   /** Replaces the members' clock, and the global timers and `Date.now` that libp2p and loaders use. */
   constructor () {
     const set = (repeats: boolean) => (task: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) =>
-      new VirtualTimer(this, () => { task(...args) }, Math.max(repeats ? 1 : 0, ms), repeats).refresh()
+      new VirtualTimer(this, () => { task(...args) }, Math.max(repeats ? 1 : 0, Math.ceil(ms)), repeats).refresh()
     const clear = <T>(real: (timer: T) => void) => (timer: T) => {
       if (timer instanceof VirtualTimer) timer.close()
       else real(timer)

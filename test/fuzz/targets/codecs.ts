@@ -1,9 +1,8 @@
 // The codecs: bytes that no member of good will wrote, and values that loaders return.
 
 import { bytes, json } from '../../../src/codec/built-in.js'
-import { freeze } from '../../../src/cache/entry.js'
 import { messagePack } from '../../../src/codec/message-pack.js'
-import { Encoder } from '../../../src/group/encoder.js'
+import { encodeForCache, freeze } from '../../support/cached-values.js'
 import { mutated } from '../mutate.js'
 import { Random } from '../random.js'
 import { isSame } from '../same.js'
@@ -52,7 +51,7 @@ export const encoding: Target<{ seed: number, kind: 'message-pack' | 'json' | 'b
   run ({ seed, kind }) {
     const value = valueOf(seed)
     const codec = CODECS[kind] as Codec<unknown>
-    const encoded = tried(REFUSED, () => new Encoder('g', { codec, maxValueBytes: 10_000 }).encode('k', value))
+    const encoded = tried(REFUSED, () => encodeForCache(codec, value, 10_000))
     if (encoded === undefined) return 'refused'
     const back = codec.decode(encoded.value)
     must(isSame(codec.decode(codec.encode(back)), back), 'encoded and decoded again it is another one')

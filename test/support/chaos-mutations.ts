@@ -3,8 +3,8 @@
 import { CacheGroup } from '../../src/group/cache-group.js'
 import { RemoteReads } from '../../src/group/remote-reads.js'
 import { Flights } from '../../src/flight/flights.js'
-import { patch } from '../support/patch.js'
-import { MUTATIONS as SAFEGUARDS } from '../support/sim/mutations.js'
+import { patch } from './patch.js'
+import { MUTATIONS as SAFEGUARDS } from './sim/mutations.js'
 
 /** One answer in so many is wrong. */
 const RARELY = 2_000

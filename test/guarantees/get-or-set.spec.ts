@@ -1,0 +1,36 @@
+import { expect } from 'chai'
+import { LoadError } from '../../src/index.js'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, sleep } from '../support/virtual-time.js'
+
+describe('getOrSet', () => {
+  useVirtualTime()
+
+  it('fails all waiting callers together while a failure is remembered, not one per round of the event loop', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ load: undefined, errorTtl: 60_000 })
+    const fail = (): never => { throw new Error('the bank is closed') }
+    const failures: Error[] = []
+    for (let i = 0; i < 100; i++) void rejection(a.getOrSet(cluster.key('b'), fail)).then(err => failures.push(err))
+    for (let round = 0; round < 50; round++) await new Promise(resolve => { setImmediate(resolve) })
+    expect(failures).to.have.length(100)
+    for (const err of failures) expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
+  })
+
+  it('does not wait for its own claim when the answer that granted it is lost with the connection', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const { a, b } = await cluster.group({ load: undefined, loadTimeout: 600_000 })
+    const key = cluster.key('b')
+    expect(await a.get(key)).to.equal(undefined)
+    const release = cluster.hold('b', 'a')
+    const made = a.getOrSet(key, () => 'made')
+    await sleep()
+    for (const name of cluster.names) {
+      for (const connection of cluster.member(name).libp2p.getConnections()) connection.abort(new Error('cut'))
+    }
+    release()
+    expect(await duration(made)).to.be.below(1_000)
+    expect(await b.get(key)).to.equal('made')
+  })
+})
