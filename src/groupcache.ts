@@ -23,6 +23,7 @@ import { GroupHandle } from './group/group-handle.js'
 import { groupSettings } from './group/settings.js'
 import { diskStorage } from './folder/disk.js'
 import { valuesOfMember } from './folder/of-member.js'
+import { memoize } from './memoize/memoize.js'
 import { NodeFigures } from './metrics/figures.js'
 import { NodeMetrics } from './metrics/metrics.js'
 import { availableMemory } from './available-memory.js'
@@ -39,6 +40,7 @@ import type { GroupSettings } from './group/settings.js'
 import type { HandOverLimits } from './cluster/replicator.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './interface/group.js'
 import type { Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheStats } from './interface/groupcache.js'
+import type { MemoizeOptions, Memoized } from './interface/memoize.js'
 import type { OldAnswers } from './group/source.js'
 import type { WideRemoval } from './coherence/removal-memory.js'
 import type { Figures, FiguresQuestion } from './wire/figures.js'
@@ -230,8 +232,20 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   group<V> (name: string, options?: GroupOptions<V>): Group<V> {
+    return this.#group(name, options)
+  }
+
+  memoize<Args extends unknown[], V> (
+    name: string, fn: (...args: never[]) => unknown, options?: MemoizeOptions<Args, V>
+  ): Memoized<Args, V> {
+    return memoize(groupOptions => this.#group(name, groupOptions, fn), fn as (...args: unknown[]) => V, options)
+  }
+
+  /** @param source - the application's function, if the loader only wraps it */
+  #group<V> (name: string, options?: GroupOptions<V>, source?: GroupSettings<V>['source']): Group<V> {
     nameOption('group name', name)
     const settings = groupSettings(options ?? {}, SIDE_DOOR_GROUPS.includes(name) ? false : 'light top')
+    if (source !== undefined) settings.source = source
     const isNamedAlone = options === undefined || Object.values(options).every(value => value === undefined)
     const before = this.#groups.get(name) as CacheGroup<V> | undefined
     if (before !== undefined) {
@@ -240,16 +254,15 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }
     if (isNamedAlone) this.#onlyNamed.add(name)
     else this.#memory.reserve(name, options.maxBytes === undefined ? undefined : settings.maxBytes)
-    return this.#handleOf(this.#begin(name, settings, options))
+    return this.#handleOf(this.#begin(name, settings))
   }
 
-  #begin<V> (name: string, settings: GroupSettings<V>, options?: GroupOptions<V>): CacheGroup<V> {
+  #begin<V> (name: string, settings: GroupSettings<V>): CacheGroup<V> {
     const peers = this.#cluster.peers.of(name)
     const group = new CacheGroup<V>({ cluster: this.cluster, name, settings, peers, clock: systemClock, random: Math.random, log: this.#log, observer: this.#metrics, memory: this.#memory, onOld: this.#tellOf(name), ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: this.#figures.usage }) })
     group.isOnlyNamed = this.#onlyNamed.has(name)
     this.#groups.set(name, group as CacheGroup<unknown>)
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
-    this.#cluster.begin(name, options?.load ?? options?.loadMany)
+    this.#cluster.begin(name, settings.source)
     this.#terms.look()
     this.#kept?.restore(name)
     return group
@@ -281,15 +294,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const isFirst = this.#onlyNamed.delete(name)
     if (!isFirst && !settings.replace) throw new DuplicateGroupError(name)
     group.isOnlyNamed = false
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- its text is read, and it is not called
-    const load = options.load ?? options.loadMany
     const { format } = group
     // options without a loader do not remove an existing loader, and settings that they omit stay
-    const isWhole = load !== undefined || !group.terms.hasLoader
+    const isWhole = settings.source !== undefined || !group.terms.hasLoader
     if (options.maxBytes !== undefined) this.#memory.reserve(name, settings.maxBytes)
     else if (isWhole) this.#memory.reserve(name)
     group.reconfigure(isWhole ? settings : { ...group.settings, ...Object.fromEntries(Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)) })
-    this.#cluster.reconfigured(name, isFirst ? load : undefined)
+    this.#cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) this.#kept?.restore(name)
     this.#terms.look()
   }

@@ -16,7 +16,7 @@ const LAYERS: readonly string[][] = [
   ['standalone-node.ts', 'stop-on-signals.ts', 'web-server.ts'],
   ['groupcache.ts'],
   ['settings.ts', 'warnings.ts'],
-  ['security/', 'metrics/', 'folder/'],
+  ['security/', 'metrics/', 'folder/', 'memoize/'],
   ['cluster/'],
   ['group/'],
   ['coherence/'],

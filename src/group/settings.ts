@@ -15,7 +15,7 @@ import type { Codec, GroupOptions, HotOptions, StaleFor } from '../interface/gro
 
 export interface GroupSettings<V> {
   load: GroupOptions<V>['load']
-  /** `load` as the user gave it. Only its source text is read; it is never called. */
+  /** The loader as the user gave it. Only its source text is read; it is never called. */
   source: ((...args: never[]) => unknown) | undefined
   loadMany: GroupOptions<V>['loadMany']
   maxBatch: number
@@ -47,7 +47,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
   return {
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
-    source: known.load,
+    source: known.load ?? known.loadMany,
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
     maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),
     maxBytes: sizeOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 }),

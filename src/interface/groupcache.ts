@@ -8,6 +8,7 @@ import type { Libp2pOptions } from 'libp2p'
 import type {
   Duration, Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Size, Member
 } from './group.js'
+import type { MemoizeOptions, Memoized } from './memoize.js'
 
 /** What the service needs of the libp2p node it runs in. */
 export interface GroupcacheComponents {
@@ -253,6 +254,23 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   group<V, Absent = undefined> (name: string, options?: OptionsWithAbsent<V>): Group<V, Absent>
   group<V> (name: string, options?: GroupOptions<V>): Group<V>
+  /**
+   * Returns a function like `fn` whose results are cached once for the cluster, in the group `name`. The member that
+   * owns the arguments runs `fn` with a copy of them. They may be strings, numbers, booleans, null, undefined, BigInts,
+   * Dates, and arrays and plain objects of these.
+   *
+   * ```ts
+   * const quote = cache.memoize('quote', (id: number, currency: string) => db.quote(id, currency), { ttl: '5m' })
+   * await quote(7, 'USD')
+   * await quote.remove(7, 'USD')
+   * ```
+   *
+   * @throws what {@link group} throws
+   */
+  // never[], because a parameter with a default value then keeps the type of that value
+  memoize<F extends (...args: never[]) => unknown> (
+    name: string, fn: F, options?: MemoizeOptions<Parameters<F>, Awaited<ReturnType<F>>>
+  ): Memoized<Parameters<F>, Awaited<ReturnType<F>>>
   /**
    * Connects to a peer and puts it on the ring. In gossip mode that joins the two clusters; in
    * manual mode it changes this node's view alone.

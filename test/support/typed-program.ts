@@ -31,3 +31,29 @@ export const wide: Group<unknown> = cache.group('x', { load: async (): Promise<U
 export const any: Array<Group<unknown>> = [byOptions, rates as never]
 export const nulls = cache.group<User | null>('n', { load: async id => id === '' ? null : { id, role: 'b' } })
 export const noTypes: unknown = await rates.get('1')
+
+export const withUnits: GroupOptions<User> = { ttl: '5m', maxBytes: '200MB', hot: { ttl: '30s' } }
+export const ttlLeft: number | undefined = (await loaded.getEntry('1', { timeout: '1s' })).ttl
+
+const quote = cache.memoize('quote', async (id: number, count: number, currency?: string) => ({ id, count, currency }), {
+  tags: (value, id) => [`product:${id.toFixed()}`, `count:${value.count.toFixed()}`],
+  staleIfError: value => value.count
+})
+export const count: number = (await quote(7, 3, 'USD')).count
+export const peeked: number | undefined = quote.group.peek(quote.key(7, 3))?.count
+// @ts-expect-error -- the id is a number
+await quote('7', 3, 'USD')
+// @ts-expect-error -- the count is missing
+await quote(7)
+// @ts-expect-error -- the currency is a string
+await quote.remove(7, 3, 840)
+// @ts-expect-error -- the count is missing
+await quote.remove(7)
+// @ts-expect-error -- the id is a number
+cache.memoize('tagged', (id: number) => id, { tags: (_value, id: string) => [id] })
+const paged = cache.memoize('paged', (category: string, page = 1) => [category, page.toFixed()], { tags: () => [] })
+export const rows: string[] = await paged('books', 2)
+declare const query: (id: number) => PromiseLike<User[]>
+export const queried: User[] = await cache.memoize('thenable', query)(1)
+const either = cache.memoize('either', (id: number) => id === 0 ? null : bank.rate('EUR'))
+export const maybe: number | null = await either(1)
