@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
-import { oldAfterLateClear } from '../support/sim/late-clear.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
 const KEYS = Array.from({ length: 120 }, (_, i) => `k${i}`)
@@ -89,10 +88,6 @@ describe('what was removed on one side of a partition', () => {
     z.crash()
     await story.run(HEALED)
     expect(await story.old(one)).to.equal(0)
-  })
-
-  it('is not handed on by a member that has not heard of it, to one that has heard that the group was cleared', async () => {
-    expect(await oldAfterLateClear()).to.equal(0)
   })
 
   it('is not had for ever by a member that dropped everything, and then took over from one that has not caught up', async () => {

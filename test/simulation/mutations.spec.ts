@@ -1,29 +1,19 @@
-import { expect } from 'chai'
+// Each safeguard has a scripted scenario that passes with it, and breaks the expected guarantee without it.
+
 import { MUTATIONS } from '../support/sim/mutations.js'
-import { simulate } from '../support/sim/simulate.js'
+import { expectOutcome } from '../support/sim/scenario.js'
 
-/** Of runs that pass with the safeguard in place, so many at the most until one fails without it. */
-const MOST = 1_000
+/** No scenario depends on its seed. SCENARIO_SEEDS=100 checks that after a change. */
+const SEEDS = Number(process.env['SCENARIO_SEEDS'] ?? 3)
 
-describe('[long] the simulation finds out when', () => {
-  for (const { name, timing = 'lan', kind = 'faults', makers = 'load', from = 0, story, apply } of MUTATIONS) {
-    it(name, async function () {
-      this.timeout(0)
-      if (story !== undefined) {
+describe('a scripted scenario passes, but ends in', () => {
+  for (const { name, scenario, apply } of MUTATIONS) {
+    it(`a ${scenario.guardsAgainst} if ${name}`, async () => {
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        await expectOutcome(scenario, seed, 'no violation')
         const undo = apply()
-        expect(await story().finally(undo)).to.be.greaterThan(0)
-        expect(await story(), 'with the safeguard in place').to.equal(0)
-        return
+        await expectOutcome(scenario, seed, scenario.guardsAgainst).finally(undo)
       }
-      for (let seed = from; seed < from + MOST; seed++) {
-        const undo = apply()
-        const { failure } = await simulate(seed, { timing, kind, makers }).finally(undo)
-        // what fails anyway does not count
-        if (failure === undefined || (await simulate(seed, { timing, kind, makers })).failure !== undefined) continue
-        console.log(`      after ${seed - from + 1} runs: ${failure}`)
-        return
-      }
-      throw new Error(`${name}: not found in ${MOST} runs`)
     })
   }
 })

@@ -1,8 +1,10 @@
 // In virtual time: new processes that have taken over values before they meet members whose logs of removals are full.
 
 import { expect } from 'chai'
+import { MAX_LOGGED_REMOVALS } from '../../src/constants.js'
 import { CalmCluster, KEYS, SETTLED, overflowLog } from '../support/sim/calm-cluster.js'
-import { oldAtHeir } from '../support/sim/heir-apart.js'
+import { expectOutcome } from '../support/sim/scenario.js'
+import { replacementMeetsRemover } from '../support/sim/scenarios/transfers.js'
 
 describe('where logs of removals are full', () => {
   it('two newcomers that have found each other first take the values of those that they replace', async () => {
@@ -27,7 +29,8 @@ describe('where logs of removals are full', () => {
     expect(loads() - before).to.equal(0)
   })
 
-  it('an heir serves nothing that the other side of a partition had removed', async () => {
-    expect(await oldAtHeir(overflowLog)).to.equal(0)
+  it('a replacement serves nothing that the other side of a partition had removed', async () => {
+    const more = Array.from({ length: MAX_LOGGED_REMOVALS + 1 }, (_, i) => `absent ${i}`)
+    await expectOutcome(replacementMeetsRemover(more), 1, 'no violation')
   })
 })

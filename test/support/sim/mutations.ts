@@ -1,4 +1,4 @@
-// Safeguards, each taken out in turn: what a simulation that does not find it missing is worth nothing.
+// Each mutation takes one safeguard out of the product, and names the scenario that fails without it.
 
 import {
   Announcer, Bond, CacheGroup, CatchUp, Claims, Coherence, Coordinator, Entry, EntryStore, FORGET, Flight, Flights,
@@ -8,27 +8,16 @@ import {
 import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { all, nothing, patch } from '../patch.js'
-import { oldBehindFirewalls, oldBesideNewcomer } from './behind-firewalls.js'
-import { oldAtHeir } from './heir-apart.js'
-import { oldFromLastToHear } from './last-to-hear.js'
-import { oldAfterLateClear } from './late-clear.js'
-import { oldBesideUnmet } from './never-met.js'
-import { oldAtNewcomer } from './newcomer.js'
-import type { TimingPreset } from '../../../src/interface/groupcache.js'
-import type { Makers, PlanKind } from './plan.js'
+import * as firewalls from './scenarios/firewalls.js'
+import * as folder from './scenarios/folder.js'
+import * as loads from './scenarios/loads.js'
+import * as removals from './scenarios/removals.js'
+import * as transfers from './scenarios/transfers.js'
+import type { Scenario } from './scenario.js'
 
 export interface Mutation {
   name: string
-  /** How patient members are where it matters. @default 'lan' */
-  timing?: TimingPreset
-  /** What befalls them. @default 'faults' */
-  kind?: PlanKind
-  /** @default 'load' */
-  makers?: Makers
-  /** The first seed that is tried, where that saves many runs. @default 0 */
-  from?: number
-  /** What finds it instead of runs from seeds, where these hardly ever do. @returns how often something went wrong */
-  story?: () => Promise<number>
+  scenario: Scenario
   /** @returns what undoes it */
   apply: () => () => void
 }
@@ -43,15 +32,6 @@ function duringCoordinator (name: 'remove' | 'set' | 'forget', inside: () => () 
     } finally {
       undo()
     }
-  })
-}
-
-/** What a member hears of late it tells nobody. */
-function keepsNewsToItself (): () => void {
-  return patch(Coordinator, 'learn', original => function (this: Coordinator, missed, from) {
-    const undo = patch(Announcer, 'tell', () => async () => [])
-    original.call(this, missed, from)
-    undo()
   })
 }
 
@@ -152,16 +132,22 @@ const HEARD_ALL = new class extends Heard {
 
 export const MUTATIONS: readonly Mutation[] = [
   {
-    name: 'flights are not taken off their keys',
+    name: 'a removal does not detach loads in progress',
+    scenario: loads.removalDuringLoad,
     apply: () => all(
       patch(Flights<unknown>, 'detach', () => nothing),
       patch(Flights<unknown>, 'detachAll', () => nothing),
       patch(Flights<unknown>, 'detachTagged', () => nothing)
     )
   },
-  { name: 'flights may be joined whose tag was removed', apply: () => patch(Flights<unknown>, 'detachTagged', () => nothing) },
   {
-    name: 'nobody waits until the others have confirmed',
+    name: 'the removal of a tag does not detach loads in progress',
+    scenario: loads.tagRemovalDuringLoad,
+    apply: () => patch(Flights<unknown>, 'detachTagged', () => nothing)
+  },
+  {
+    name: 'a removal does not wait for acknowledgements',
+    scenario: removals.lateNotification,
     apply: () => patch(Announcer, 'tell', original => function (this: Announcer, ids, ticket, removal) {
       const told = [...ids]
       original.call(this, told, ticket, removal).catch(nothing)
@@ -169,78 +155,214 @@ export const MUTATIONS: readonly Mutation[] = [
     })
   },
   {
-    name: 'leases are not waited for',
-    from: 190,
+    name: 'a removal does not wait for leases',
+    scenario: removals.holderIsCutOff,
     apply: () => all(
       patch(Network, 'holders', () => () => new Map()),
-      patch(Peer, 'call', original => function (this: Peer, message, question, options) { return original.call(this, message, question, message.type === FORGET.type ? { timeout: 200 } : options) } as typeof original)
+      patch(Peer, 'call', original => function (this: Peer, message, question, options) {
+        return original.call(this, message, question, message.type === FORGET.type ? { timeout: 200 } : options)
+      } as typeof original)
     )
   },
-  // those who are less patient give up whom they have lost contact with before the lease ends, and drop its copies
-  { name: 'copies are served without a lease', timing: 'wan', apply: () => patch(Entry<unknown>, 'isFresh', () => function (this: Entry<unknown>, now) { return now < this.freshUntil }) },
-  { name: 'nobody catches up', from: 84, apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {})) },
-  // who hears that it was given up asks as well, so that has to be out for two of these; and who catches up tells others that have not
   {
-    name: 'peers are answered before one has caught up with them',
-    // one run in a thousand or two
-    from: 20_100,
-    apply: () => all(patch(Coherence, 'onPeer', () => async () => {}), patch(Coherence, 'onGivenUp', () => nothing), keepsNewsToItself())
+    name: 'copies are served without a lease',
+    scenario: removals.holderIsCutOff,
+    apply: () => patch(Entry<unknown>, 'isFresh', () => function (this: Entry<unknown>, now) { return now < this.freshUntil })
   },
   {
-    name: 'who was frozen answers from memory at once',
+    name: 'no member catches up on missed removals',
+    scenario: removals.partitionHeals,
+    apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {}))
+  },
+  {
+    name: 'a member answers a peer before it has caught up with it',
+    scenario: removals.firstMeeting,
+    apply: () => patch(Coherence, 'onPeer', () => async () => {})
+  },
+  {
+    name: 'a process that was frozen answers from memory at once',
+    scenario: removals.ownerIsFrozen,
     apply: () => all(
       patch(Standing, 'start', () => function (this: Standing) { this.until = Infinity }),
       patch(Standing, 'suspendFor', () => async () => {})
     )
   },
-  { name: 'the owner forgets last', apply: forgetsLast },
-  { name: 'a set does not forget what was before', apply: () => duringCoordinator('set', () => patch(CacheGroup<unknown>, 'forget', () => nothing)) },
-  { name: 'who is told tells nobody in its turn', from: 228, apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => [])) },
-  // either end of a take-over sees to it alone, so both have to be out
-  { name: 'what waits for its new owner is removed neither there nor by the one that takes it over', kind: 'deploys', from: 15, apply: () => all(missesMoved(), patch(RecentRemovals, 'tickets', () => () => []), patch(TakeOverCheck, 'hasOutlived', () => () => true)) },
-  { name: 'what waits for its new owner is not removed, and kept when it comes back', kind: 'deploys', apply: () => all(missesMoved(), keepsWhatComesBack()) },
-  { name: 'what a caller made is kept though it was removed meanwhile', makers: 'callers', apply: () => duringClaim('settle', () => patch(Flight<unknown>, 'mayKeep', () => () => true)) },
-  { name: 'a key is claimed by several at a time', makers: 'callers', apply: () => duringClaim('grant', () => patch(Flights<unknown>, 'get', () => () => undefined)) },
-  { name: 'callers join what is made of a key that was removed', makers: 'callers', apply: joinsRemoved },
-  { name: 'the ids of claims come again', makers: 'callers', kind: 'deploys', apply: repeatsClaims },
   {
-    name: 'a load for the owner of a key joins one that is under way',
-    story: oldFromLastToHear,
-    apply: () => patch(OwnLoads<unknown>, 'loadFor', original => function (this: OwnLoads<unknown>, owner, key, caller, isOld) { return this.forOthers.get(key)?.wait({ caller }) ?? original.call(this, owner, key, caller, isOld) })
+    name: 'the owner invalidates its value last',
+    scenario: removals.getDuringRemoval,
+    apply: forgetsLast
   },
-  { name: 'what has expired is fresh', makers: 'callers', apply: () => all(patch(GroupMemory<unknown>, 'expire', () => nothing), patch(GroupMemory<unknown>, 'expireTagged', () => nothing)) },
-  { name: 'what was removed is only old', makers: 'loadMany', apply: () => patch(GroupMemory<unknown>, 'remove', () => function (this: GroupMemory<unknown>, key) { this.expire(key) }) },
-  { name: 'removals pass over second copies', kind: 'crashes', apply: missesSeconds },
-  { name: 'second copies are kept whose owner has not heard of a removal', kind: 'crashes', apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true) },
-  { name: 'values come back from a folder though a process was killed since', kind: 'restarts', from: 12, apply: () => patch(Judge, 'ofUnended', () => () => undefined) },
-  { name: 'the marks of killed processes go, and older values stay', kind: 'restarts', from: 100, apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) { if (!isLeft(path)) await remove.call(this, path) }) },
-  { name: 'values come back from a folder though nobody remembers what was removed since', kind: 'restarts', from: 213, apply: () => all(patch(Coherence, 'heardOf', () => () => ({ removals: [], removedAgo: [], completeFor: 0 })), patch(Judge, 'ofEnded', () => () => undefined)) },
-  { name: 'values come back from a folder that a process removed which lived on', kind: 'restarts', from: 213, apply: () => patch(Removed, 'has', () => () => false) },
-  { name: 'values come back from a folder that are removed while it is read', kind: 'restarts', apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true) },
-  { name: 'a folder keeps values though others do not share it', kind: 'restarts', from: 150, apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false)) },
-  { name: 'a ttl stands still while nobody runs', kind: 'restarts', from: 93, apply: () => patch(SimMachine, 'moment', () => () => ({ time: 0, uptime: 0 })) },
-  { name: 'a clock that was set back is believed', kind: 'restarts', from: 576, apply: () => patch(SimMachine, 'moment', moment => function (this: SimMachine) { return { ...moment.call(this), uptime: 0 } }) },
-  { name: 'processes that lived at the same time are taken to have met', story: oldBesideUnmet, apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) { return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record) }) },
   {
-    name: 'a process that is alone for a moment keeps values, though the cluster has members elsewhere',
-    kind: 'restarts',
-    // one run in some thousands
-    from: 111_100,
+    name: 'a set does not invalidate first',
+    scenario: loads.setDuringLoad,
+    apply: () => duringCoordinator('set', () => patch(CacheGroup<unknown>, 'forget', () => nothing))
+  },
+  {
+    name: 'a notified member notifies nobody else',
+    scenario: removals.membersDisagreeOnOwner,
+    apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => []))
+  },
+  {
+    name: 'neither the previous nor the new owner applies a removal to a moving value',
+    scenario: transfers.removalBeforeTransfer,
+    apply: () => all(
+      missesMoved(),
+      patch(RecentRemovals, 'tickets', () => () => []),
+      patch(TakeOverCheck, 'hasOutlived', () => () => true)
+    )
+  },
+  {
+    name: 'a moving value is not removed, and is kept when its key returns',
+    scenario: transfers.keyReturnsAfterRemoval,
+    apply: () => all(missesMoved(), keepsWhatComesBack())
+  },
+  {
+    name: 'the value of a claim is kept though it was removed meanwhile',
+    scenario: loads.tagRemovalDuringGetOrSet,
+    apply: () => duringClaim('settle', () => patch(Flight<unknown>, 'mayKeep', () => () => true))
+  },
+  {
+    name: 'several callers hold the claim of a key at once',
+    scenario: loads.concurrentGetOrSet,
+    apply: () => duringClaim('grant', () => patch(Flights<unknown>, 'get', () => () => undefined))
+  },
+  {
+    name: 'callers join a getOrSet whose key was removed',
+    scenario: loads.removalDuringGetOrSet,
+    apply: joinsRemoved
+  },
+  {
+    name: 'claim ids repeat',
+    scenario: loads.ownerRestartsDuringClaim,
+    apply: repeatsClaims
+  },
+  {
+    name: 'a load for an owner joins one in progress',
+    scenario: loads.loaderIsNotifiedLast,
+    apply: () => patch(OwnLoads<unknown>, 'loadFor', original => function (this: OwnLoads<unknown>, owner, key, caller, isOld) {
+      return this.forOthers.get(key)?.wait({ caller }) ?? original.call(this, owner, key, caller, isOld)
+    })
+  },
+  {
+    name: 'an expired value stays fresh',
+    scenario: loads.getAfterExpire,
+    apply: () => all(patch(GroupMemory<unknown>, 'expire', () => nothing), patch(GroupMemory<unknown>, 'expireTagged', () => nothing))
+  },
+  {
+    name: 'a removal only expires the value',
+    scenario: loads.getAfterRemove,
+    apply: () => patch(GroupMemory<unknown>, 'remove', () => function (this: GroupMemory<unknown>, key) { this.expire(key) })
+  },
+  {
+    name: 'removals skip replicas',
+    scenario: transfers.ownerDiesAfterRemoval,
+    apply: missesSeconds
+  },
+  {
+    name: 'a replica is kept though its owner has missed a removal',
+    scenario: transfers.replicaCrossesRemoval,
+    apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true)
+  },
+  {
+    name: 'a folder is restored though a process was killed since',
+    scenario: folder.removingContainerIsKilled,
+    apply: () => patch(Judge, 'ofUnended', () => () => undefined)
+  },
+  {
+    name: 'the marks of killed processes are deleted, but older values are not',
+    scenario: folder.removingProcessIsKilled,
+    apply: () => patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) {
+      if (!isLeft(path)) await remove.call(this, path)
+    })
+  },
+  {
+    name: 'a folder is restored though no log has the removals since',
+    scenario: folder.removalHasLeftTheLog,
+    apply: () => patch(Judge, 'ofEnded', () => () => undefined)
+  },
+  {
+    name: 'a value is restored that a longer-lived process removed',
+    scenario: folder.removalIsLogged,
+    apply: () => patch(Removed, 'has', () => () => false)
+  },
+  {
+    name: 'a value is restored that was removed while the folder was read',
+    scenario: folder.removalBeforeRestore,
+    apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true)
+  },
+  {
+    name: 'a folder keeps values though another member does not share it',
+    scenario: folder.removerHasNoFolder,
+    apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false))
+  },
+  {
+    name: 'a ttl stands still while no process runs',
+    scenario: folder.ttlPassesWhileDown,
+    apply: () => patch(SimMachine, 'moment', () => () => ({ time: 0, uptime: 0 }))
+  },
+  {
+    name: 'a clock that was set back is trusted',
+    scenario: folder.clockIsSetBackWhileDown,
+    apply: () => patch(SimMachine, 'moment', moment => function (this: SimMachine) { return { ...moment.call(this), uptime: 0 } })
+  },
+  {
+    name: 'processes that ran at the same time are assumed to have met',
+    scenario: folder.processesNeverMeet,
+    apply: () => patch(SealedWriter, 'add', add => function (this: SealedWriter, record) {
+      return add.call(this, Object.hasOwn(record as object, 'met') ? { ...record as object, met: undefined } : record)
+    })
+  },
+  {
+    name: 'a process that is briefly alone keeps values, though the cluster has members elsewhere',
+    scenario: folder.writerWasBrieflyAlone,
     apply: () => patch(SimMachine, 'storageOf', storageOf => function (this: SimMachine, ...args) {
       const storage = storageOf.apply(this, args)
       return { ...storage, append: (path, bytes) => path === 'strangers' ? Promise.resolve() : storage.append(path, bytes) }
     })
   },
-  { name: 'a host that refuses is taken for dead though others hear it', kind: 'firewalls', apply: believesFirewalls },
-  { name: 'who does not say whether it hears a member counts as one that does not', story: oldBehindFirewalls, apply: takesSilenceForNo },
-  { name: 'a newcomer that has met nobody takes a refusal for a death', story: oldBesideNewcomer, apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false) },
-  // one run in two thousand: firewalls between three pairs of four members
-  { name: 'members that refuse as well are not asked about', kind: 'firewalls', from: 7_003_069, apply: () => patch(Reach, 'mayBeThere', () => async () => false) },
-  { name: 'nobody leads streams on to members that others cannot reach', kind: 'firewalls', from: 440, apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no'))) },
-  // one run in ten thousand
-  { name: 'newcomers are told nothing by the members that know them', story: oldAtNewcomer, apply: () => patch(Coordinator, 'joined', () => nothing) },
-  { name: 'a newcomer that has taken over values asks a stranger only for the time since its own start', story: oldAtHeir, apply: () => patch(CatchUp, 'onTakeOver', () => nothing) },
-  { name: 'who hears late that a group was cleared does not tell all others', story: oldAfterLateClear, apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL) },
-  // one run in several hundred; members that others lead to hear of removals all the same, so that has to be out, too
-  { name: 'what was held before the ring changed is held on to', from: 5_924, apply: () => all(patch(GroupMemory<unknown>, 'reassign', () => nothing), patch(Coherence, 'onGivenUp', () => nothing), patch(Relay, 'open', () => () => Promise.reject(new Error('no')))) }
+  {
+    name: 'a refused connection counts as a death though others hear the member',
+    scenario: firewalls.thirdMemberHearsHolder,
+    apply: believesFirewalls
+  },
+  {
+    name: 'a member that cannot say whether it hears another counts as not hearing it',
+    scenario: firewalls.thirdMemberCannotTell,
+    apply: takesSilenceForNo
+  },
+  {
+    name: 'a newcomer that has met nobody takes a refused connection for a death',
+    scenario: firewalls.newcomerIsRefused,
+    apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false)
+  },
+  {
+    name: 'witnesses that refuse connections too are assumed dead',
+    scenario: firewalls.onlyWitnessIsRefused,
+    apply: () => patch(Reach, 'mayBeThere', () => async () => false)
+  },
+  {
+    name: 'no member relays streams',
+    scenario: firewalls.ownerIsBehindFirewall,
+    apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no')))
+  },
+  {
+    name: 'members do not pass removals on to newcomers',
+    scenario: removals.ownerHasNotMetNewcomer,
+    apply: () => patch(Coordinator, 'joined', () => nothing)
+  },
+  {
+    name: 'a replacement catches up only on the time since its own start',
+    scenario: transfers.replacementMeetsRemover(),
+    apply: () => patch(CatchUp, 'onTakeOver', () => nothing)
+  },
+  {
+    name: 'a member that hears late of a clear does not notify the others',
+    scenario: removals.clearIsHeardLate,
+    apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL)
+  },
+  {
+    name: 'values are not reassigned when the ring changes',
+    scenario: transfers.previousOwnerIsCutOff,
+    apply: () => patch(GroupMemory<unknown>, 'reassign', () => nothing)
+  }
 ]

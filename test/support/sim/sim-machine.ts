@@ -8,6 +8,7 @@ import type { SimClock } from './sim-clock.js'
 
 export class SimMachine {
   readonly #now: () => number
+  readonly #isInContainer: (mark: string) => boolean
   readonly #files = new MemoryStorage()
   /** By mark, whether the process has ended that made it. */
   readonly #makers = new Map<string, () => boolean>()
@@ -16,8 +17,10 @@ export class SimMachine {
   #wasSetBack = false
   #wasRebooted = false
 
-  constructor (now: () => number) {
+  /** @param isInContainer - whether the process that left a mark has its own container, where nobody sees it end */
+  constructor (now: () => number, isInContainer = (mark: string) => parseInt(mark) % 3 === 0) {
     this.#now = now
+    this.#isInContainer = isInContainer
   }
 
   moment (): Moment {
@@ -63,8 +66,7 @@ export class SimMachine {
         makers.set(name, isGone)
         return this.append(name, new Uint8Array())
       },
-      // one in three runs in a container of its own, where nobody sees whether it has ended
-      isOrphaned: async mark => parseInt(mark) % 3 !== 0 && makers.get(mark)?.() === true,
+      isOrphaned: async mark => !this.#isInContainer(mark) && makers.get(mark)?.() === true,
       async rename (from, to) {
         await wait()
         await files.rename(from, to)

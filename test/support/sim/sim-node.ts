@@ -31,7 +31,7 @@ export interface SimNodeInit {
   network: SimNetwork
   id: string
   name: string
-  origin: Origin
+  origin: Pick<Origin, 'load' | 'loadMany'>
   options: Partial<GroupOptions<Versioned>>
   /** @default 'load' */
   makers?: Makers

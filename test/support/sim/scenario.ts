@@ -1,0 +1,321 @@
+// The vocabulary of scripted scenarios: what callers, operators and networks do to a few simulated members.
+// A script is ordinary async code. Virtual time passes whenever it awaits something.
+
+import { TIMINGS } from '../../../src/membership/detector.js'
+import { seeded } from '../seeds.js'
+import { Database, TAG } from './database.js'
+import { IDS } from './ids.js'
+import { Scheduler } from './sim-clock.js'
+import { SimMachine } from './sim-machine.js'
+import { SimNetwork } from './sim-network.js'
+import { SimNode } from './sim-node.js'
+import { Trace } from './trace.js'
+import type { GroupOptions } from '../../../src/interface/group.js'
+import type { TimingPreset } from '../../../src/interface/groupcache.js'
+import type { Versioned } from './origin.js'
+import type { Makers } from './plan.js'
+
+/** Milliseconds for a few round trips and a load. No timeout or lease ends within this time. */
+export const MOMENT = 100
+/** Milliseconds within which `lan` members find each other or declare each other dead, and older leases end. */
+export const SETTLED = 12_000
+/** Milliseconds of virtual time after which a script counts as stuck. */
+const TIME_LIMIT = 20 * 60_000
+/** Enough keys that each member owns some, wherever the ring puts them. */
+const KEY_COUNT = 60
+/** Lines of the trace that an unexpected outcome shows. */
+const SHOWN_LINES = 40
+
+/** A broken guarantee. */
+export type ViolationKind = 'stale read' | 'second load' | 'failed removal'
+
+type Outcome = ViolationKind | 'no violation'
+
+class Violation extends Error {
+  override name = 'Violation'
+  readonly kind: ViolationKind
+
+  constructor (kind: ViolationKind, detail: string, options?: ErrorOptions) {
+    super(`${kind}: ${detail}`, options)
+    this.kind = kind
+  }
+}
+
+export interface Scenario {
+  /** The guarantee that breaks if the safeguard is missing. */
+  guardsAgainst: ViolationKind
+  options?: GroupOptions<Versioned>
+  /** @default 'load' */
+  makers?: Makers
+  /** @default 'lan' */
+  timing?: TimingPreset
+  script: (world: World) => Promise<void>
+}
+
+/**
+ * Runs a scenario. The seed decides the keys, the latencies and the members' random choices.
+ *
+ * @throws an error with the end of the trace, if the scenario ends in any other way than `expected`
+ */
+export async function expectOutcome (scenario: Scenario, seed: number, expected: Outcome): Promise<void> {
+  const world = new World(scenario, seed)
+  scenario.script(world).then(() => { world.end() }, (error: unknown) => { world.end(error as Error) })
+  await world.network.scheduler.run(TIME_LIMIT, () => world.result !== undefined)
+  const { error } = world.result ?? { error: new Error(`the script has not ended after ${TIME_LIMIT} ms`) }
+  const outcome = error === undefined ? 'no violation' : error instanceof Violation ? error.kind : undefined
+  if (outcome === expected) return
+  const trace = world.trace.lines.slice(-SHOWN_LINES).join('\n')
+  throw new Error(`seed ${seed}: expected ${expected}, got ${error?.message ?? outcome}\n${trace}`, { cause: error })
+}
+
+/** The processes of a scenario, the network between them, and the database behind them. */
+export class World {
+  readonly keys: readonly string[]
+  readonly database = new Database()
+  readonly network: SimNetwork
+  readonly trace: Trace
+  readonly scenario: Scenario
+  result: { error: Error | undefined } | undefined
+  readonly #processes: Process[] = []
+
+  constructor (scenario: Scenario, seed: number) {
+    const scheduler = new Scheduler()
+    this.scenario = scenario
+    this.keys = Array.from({ length: KEY_COUNT }, (_, i) => `k${seed}.${i}`)
+    this.network = new SimNetwork(scheduler, seeded(seed), { latency: 1, jitter: 1, spikes: 0, spike: 0, loss: 0 })
+    this.trace = new Trace(true, () => scheduler.now)
+  }
+
+  /** Ends the scenario. Only the first call counts. */
+  end (error?: Error): void {
+    this.result ??= { error }
+  }
+
+  // ---- processes ----
+
+  /** Returns a process that has not started. With a machine, it keeps its values in that machine's folder. */
+  process (machine?: SimMachine): Process {
+    const process = new Process(this, this.#processes.length, machine)
+    this.#processes.push(process)
+    return process
+  }
+
+  /** Returns a machine with an empty folder. In containers, nobody can see whether a process was killed. */
+  machine ({ hasContainers = false } = {}): SimMachine {
+    return new SimMachine(() => this.network.scheduler.now, () => hasContainers)
+  }
+
+  /** Starts processes together, and waits until their cluster has settled. */
+  async start (...processes: Process[]): Promise<void> {
+    for (const process of processes) process.start(...processes)
+    await this.wait(SETTLED)
+  }
+
+  /** Starts a settled cluster of so many members. */
+  async cluster (size: number, machine?: SimMachine): Promise<[Process, Process, Process, Process]> {
+    const members = Array.from({ length: size }, () => this.process(machine))
+    await this.start(...members)
+    return members as [Process, Process, Process, Process]
+  }
+
+  // ---- time ----
+
+  wait (ms: number): Promise<void> {
+    return new Promise(resolve => { this.network.scheduler.after(ms, resolve) })
+  }
+
+  /** Resolves within a millisecond of when the condition holds. */
+  async until (condition: () => boolean): Promise<void> {
+    const end = this.network.scheduler.now + 2 * SETTLED
+    while (!condition()) {
+      if (this.network.scheduler.now > end) throw new Error(`waited in vain for ${String(condition)}`)
+      await this.wait(1)
+    }
+  }
+
+  // ---- the network ----
+
+  /** Holds up all that one process sends to another. @returns a function that lets it arrive */
+  hold (from: Process, to: Process): () => void {
+    this.network.cut(from.id, to.id)
+    return () => { this.network.heal(from.id, to.id) }
+  }
+
+  /** Cuts the links between a process and others, in both directions. @returns a function that repairs them */
+  cut (process: Process, ...others: Process[]): () => void {
+    const releases = others.flatMap(other => [this.hold(process, other), this.hold(other, process)])
+    return () => { for (const release of releases) release() }
+  }
+
+  /** Puts a firewall between two processes that refuses connections. Only the first sees their connection reset. */
+  refuse (process: Process, other: Process): void {
+    this.network.separate(process.id, other.id, 'refuses')
+    for (const end of this.network.endsBetween(process.id, other.id)) end.closed()
+  }
+
+  /** @throws Violation if one of the keys was loaded more than once */
+  expectLoadedOnce (keys: readonly string[]): void {
+    const again = keys.filter(key => this.database.loadsOf(key) > 1)
+    if (again.length > 0) throw new Violation('second load', again.join())
+  }
+}
+
+/** One process and its callers. A call that fails ends the scenario, whether or not the script awaits it. */
+export class Process {
+  readonly id: string
+  readonly #name: string
+  readonly #world: World
+  readonly #machine: SimMachine | undefined
+  #node: SimNode
+
+  constructor (world: World, index: number, machine: SimMachine | undefined) {
+    this.id = IDS[index] as string
+    this.#name = `n${index}`
+    this.#world = world
+    this.#machine = machine
+    this.#node = this.#newNode()
+    world.trace.name(this.id, this.#name)
+  }
+
+  // ---- its life ----
+
+  /** Starts the process, or starts it again under the same id. It keeps dialling the seeds. */
+  start (...seeds: Process[]): void {
+    if (!this.#node.isUp) this.#node = this.#newNode()
+    this.#note('starts')
+    this.#node.start(seeds.map(({ id }) => id))
+  }
+
+  /** Dials another process, and waits until each has the other as a member. */
+  async join (other: Process): Promise<void> {
+    await this.#node.transport.tryConnect(other.id)
+    await this.#world.until(() => this.sees(other) && other.sees(this))
+  }
+
+  /** Delivers gossip about a member that this process has no connection to. */
+  hearOf (other: Process): void {
+    this.#node.membership.hear(other.id, other.#node.membership.self)
+  }
+
+  /** Stops gracefully. */
+  leave (): Promise<void> {
+    return this.#call('leave', () => this.#node.leave())
+  }
+
+  crash (): void {
+    this.#note('crashes')
+    this.#node.crash()
+  }
+
+  /** @returns a function that lets the process run again */
+  freeze (): () => void {
+    this.#node.freeze()
+    return () => { this.#node.thaw('as it came') }
+  }
+
+  // ---- what it knows ----
+
+  /** Whether it has started, and takes calls. */
+  get isRunning (): boolean {
+    return this.#world.network.processes.has(this.id)
+  }
+
+  sees (other: Process): boolean {
+    return this.#node.sees().includes(other.id)
+  }
+
+  /** The keys of the scenario that this process takes for those of `owner`. */
+  keysOf (owner: Process): string[] {
+    const keys = this.#world.keys.filter(key => this.#node.group.owner(key).peerId.toString() === owner.id)
+    if (keys.length === 0) throw new Error(`${owner.#name} owns no keys on the ring of ${this.#name}`)
+    return keys
+  }
+
+  get ownKeys (): string[] {
+    return this.keysOf(this)
+  }
+
+  // ---- reads: `get`, or `getOrSet` where callers make the values ----
+
+  get (keys: readonly string[]): Promise<void> {
+    return this.#call('get', () => Promise.all(keys.map(key => this.#get(key))))
+  }
+
+  /** Gets the keys. @throws Violation if a value is older than the database's at the time of this call */
+  expectCurrent (keys: readonly string[]): Promise<void> {
+    return this.#call('get', () => Promise.all(keys.map(async key => {
+      const current = this.#world.database.version(key)
+      const { version } = await this.#get(key)
+      if (version < current) throw new Violation('stale read', `${this.#name} got v${version} of ${key}, not v${current}`)
+    })))
+  }
+
+  // ---- writes: each changes the database, and then tells the cache ----
+
+  remove (keys: readonly string[]): Promise<void> {
+    return this.#write('remove', keys, () => this.#node.group.removeMany(keys))
+  }
+
+  /** Removes the tag that all values have. */
+  removeByTag (): Promise<void> {
+    return this.#write('removeByTag', this.#world.keys, () => this.#node.group.removeByTag(TAG))
+  }
+
+  clear (): Promise<void> {
+    return this.#write('clear', this.#world.keys, () => this.#node.group.clear())
+  }
+
+  expire (keys: readonly string[]): Promise<void> {
+    return this.#write('expire', keys, () => Promise.all(keys.map(key => this.#node.group.expire(key))))
+  }
+
+  set (keys: readonly string[]): Promise<void> {
+    const { database } = this.#world
+    return this.#write('set', keys, () => Promise.all(keys.map(key => this.#node.group.set(key, database.read(key)))))
+  }
+
+  #get (key: string): Promise<Versioned> {
+    const { scenario, database } = this.#world
+    const node = this.#node
+    if (scenario.makers !== 'callers') return node.group.get(key)
+    return node.group.getOrSet(key, context => database.load(node, key, context))
+  }
+
+  #write (what: string, keys: readonly string[], work: () => Promise<unknown>): Promise<void> {
+    this.#world.database.update(keys)
+    return this.#call(what, () => work().catch((cause: unknown) => {
+      if ((cause as Error).name !== 'InvalidationIncompleteError') throw cause
+      throw new Violation('failed removal', `${what} at ${this.#name}`, { cause })
+    }))
+  }
+
+  #call (what: string, work: () => Promise<unknown>): Promise<void> {
+    this.#note(`calls ${what}`)
+    const call = work().then(() => { this.#note(`${what} resolves`) })
+    call.catch((error: unknown) => { this.#world.end(error as Error) })
+    return call
+  }
+
+  #note (what: string): void {
+    this.#world.trace.add(this.#name, what)
+  }
+
+  #newNode (): SimNode {
+    const { network, database, trace, scenario: { options = {}, makers = 'load', timing = 'lan' } } = this.#world
+    return new SimNode({
+      network,
+      id: this.id,
+      name: this.#name,
+      origin: database,
+      options,
+      makers,
+      rpcTimeout: 10_000,
+      timing: TIMINGS[timing],
+      place: {},
+      machine: this.#machine,
+      random: network.random,
+      skew: () => 0,
+      trace
+    })
+  }
+}

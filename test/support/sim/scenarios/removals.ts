@@ -1,0 +1,167 @@
+// Scenarios in which a removal has to reach a member that is slow, frozen, cut off or new.
+
+import { MOMENT, SETTLED } from '../scenario.js'
+import type { Process, Scenario, World } from '../scenario.js'
+
+/** 1. A member has a copy; 2. the key is removed, and the notification to that member is late. */
+export const lateNotification: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await holder.get(keys)
+    void world.wait(MOMENT).then(world.hold(owner, holder))
+    await owner.remove(keys)
+    await holder.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. A member has a copy; 2. it is cut off from the owner; 3. the key is removed.
+ * With `wan` timing, the lease ends before either declares the other dead.
+ */
+export const holderIsCutOff: Scenario = {
+  guardsAgainst: 'stale read',
+  timing: 'wan',
+  async script (world) {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await holder.get(keys)
+    world.cut(owner, holder)
+    await owner.remove(keys)
+    await holder.expectCurrent(keys)
+  }
+}
+
+/** 1. A removal waits for a slow member; 2. another member, which has acknowledged it, asks the owner for the key. */
+export const getDuringRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, reader, slow] = await world.cluster(3)
+    const keys = owner.ownKeys
+    await owner.get(keys)
+    const deliver = world.hold(owner, slow)
+    const removal = owner.remove(keys)
+    await world.wait(MOMENT)
+    await reader.get(keys)
+    deliver()
+    await removal
+    await reader.expectCurrent(keys)
+  }
+}
+
+/** 1. An owner is frozen, and declared dead; 2. its keys are removed; 3. it wakes, and a get is the first to run. */
+export const ownerIsFrozen: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, remover] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await owner.get(keys)
+    const wake = owner.freeze()
+    await world.wait(SETTLED)
+    await remover.remove(keys)
+    wake()
+    await owner.expectCurrent(keys)
+  }
+}
+
+/** 1. The network splits; 2. one side removes what the other has; 3. the network is repaired. */
+export const partitionHeals: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, remover] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await owner.get(keys)
+    const repair = world.cut(owner, remover)
+    await world.wait(SETTLED)
+    await remover.remove(keys)
+    repair()
+    await world.wait(SETTLED)
+    await owner.expectCurrent(keys)
+  }
+}
+
+/** 1. Two processes have never met; 2. one removes what the other has; 3. they meet, and the remover asks at once. */
+export const firstMeeting: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner] = await world.cluster(1)
+    const [remover] = await world.cluster(1)
+    await owner.get(world.keys)
+    await remover.remove(world.keys)
+    await remover.join(owner)
+    await remover.expectCurrent(remover.keysOf(owner))
+  }
+}
+
+/**
+ * 1. A member is cut off from two others, and clears the group; 2. it meets one of them again;
+ * 3. that one asks the third, which is still cut off from the remover.
+ */
+export const clearIsHeardLate: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [remover, reader, owner] = await world.cluster(3)
+    const repair = world.cut(remover, reader)
+    world.cut(remover, owner)
+    const keys = owner.ownKeys
+    await world.wait(SETTLED)
+    await owner.get(keys)
+    await remover.clear()
+    repair()
+    await world.until(() => reader.sees(remover))
+    await world.wait(MOMENT)
+    await reader.expectCurrent(keys)
+  }
+}
+
+/** Has a newcomer join through `sponsor`, while `owner` hears nothing of it. @returns a function that ends the delay */
+async function joinUnnoticed (world: World, newcomer: Process, sponsor: Process, owner: Process): Promise<() => void> {
+  world.cut(newcomer, owner)
+  const deliver = world.hold(sponsor, owner)
+  await newcomer.join(sponsor)
+  await world.wait(MOMENT)
+  return deliver
+}
+
+/**
+ * 1. A newcomer loads a key while it is alone; 2. it meets one member, for which it is the key's owner now;
+ * 3. the previous owner, which has not heard of it, removes the key; 4. the member asks the newcomer.
+ */
+export const membersDisagreeOnOwner: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, sponsor] = await world.cluster(2)
+    const [newcomer] = await world.cluster(1)
+    const keys = owner.ownKeys
+    await newcomer.get(keys)
+    const deliver = await joinUnnoticed(world, newcomer, sponsor, owner)
+    const moved = sponsor.keysOf(newcomer).filter(key => keys.includes(key))
+    const removal = owner.remove(moved)
+    deliver()
+    await removal
+    await newcomer.expectCurrent(moved)
+  }
+}
+
+/**
+ * 1. A newcomer begins to load a key while it is alone; 2. it meets one member; 3. the key's owner, which has not
+ * heard of it, removes the key; 4. another get begins at the newcomer; 5. the load ends.
+ */
+export const ownerHasNotMetNewcomer: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [owner, sponsor] = await world.cluster(2)
+    const [newcomer] = await world.cluster(1)
+    const endLoads = world.database.holdLoads()
+    const early = newcomer.get(world.keys)
+    const deliver = await joinUnnoticed(world, newcomer, sponsor, owner)
+    const keys = sponsor.keysOf(owner)
+    const removal = owner.remove(keys)
+    deliver()
+    await removal
+    const late = newcomer.expectCurrent(keys)
+    endLoads()
+    await Promise.all([early, late])
+  }
+}

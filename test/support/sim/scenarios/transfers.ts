@@ -1,0 +1,126 @@
+// Scenarios in which a removal meets a value on its way to a new owner or to a replica.
+
+import { MOMENT, SETTLED } from '../scenario.js'
+import type { Process, Scenario, World } from '../scenario.js'
+
+/** Milliseconds within which an owner has sent its replicas. */
+const REPLICATED = 1_000
+
+/** A newcomer joins a member that has all values. @returns as soon as they know each other, with the keys that move */
+async function join (world: World): Promise<{ previous: Process, newcomer: Process, keys: string[] }> {
+  const [previous] = await world.cluster(1)
+  await previous.get(world.keys)
+  const newcomer = world.process()
+  newcomer.start()
+  await newcomer.join(previous)
+  return { previous, newcomer, keys: newcomer.ownKeys }
+}
+
+/** 1. A key gets a new owner; 2. it is removed before its value has moved; 3. the new owner needs the value. */
+export const removalBeforeTransfer: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const { newcomer, keys } = await join(world)
+    await newcomer.remove(keys)
+    await newcomer.expectCurrent(keys)
+  }
+}
+
+/** 1. A key gets a new owner; 2. it is removed before its value has moved; 3. the new owner dies. */
+export const keyReturnsAfterRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const { previous, newcomer, keys } = await join(world)
+    await newcomer.remove(keys)
+    newcomer.crash()
+    await world.wait(SETTLED)
+    await previous.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. A key gets a new owner; 2. later, the previous owner is cut off from it; 3. the key is removed.
+ * With `wan` timing, the lease ends before either declares the other dead.
+ */
+export const previousOwnerIsCutOff: Scenario = {
+  guardsAgainst: 'stale read',
+  timing: 'wan',
+  async script (world) {
+    const { previous, newcomer, keys } = await join(world)
+    await world.wait(SETTLED)
+    world.cut(previous, newcomer)
+    await newcomer.remove(keys)
+    await previous.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. Two members are apart, and one removes what the other has; 2. half a minute later a replacement starts, and takes
+ * over those values; 3. within seconds of its start, it meets the remover.
+ *
+ * @param later - further keys that the remover removes after step 1
+ */
+export function replacementMeetsRemover (later: readonly string[] = []): Scenario {
+  return {
+    guardsAgainst: 'stale read',
+    async script (world) {
+      const [remover] = await world.cluster(1)
+      const [holder] = await world.cluster(1)
+      await holder.get(world.keys)
+      await remover.remove(world.keys)
+      await remover.remove(later)
+      await world.wait(30_000)
+      const replacement = world.process()
+      replacement.start(holder)
+      await world.wait(2_000)
+      await holder.leave()
+      await replacement.join(remover)
+      await world.wait(SETTLED)
+      await replacement.expectCurrent(world.keys)
+      await remover.expectCurrent(world.keys)
+    }
+  }
+}
+
+/** 1. A value has a replica; 2. it is removed; 3. its owner dies. */
+export const ownerDiesAfterRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  options: { copies: 2 },
+  async script (world) {
+    const [owner, replica] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await owner.get(keys)
+    await world.wait(REPLICATED)
+    await owner.remove(keys)
+    owner.crash()
+    await replica.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. The owner begins a load; 2. the replica's member clears the group, and its request to the owner is held up;
+ * 3. the load ends, and the owner sends the replica; 4. the owner dies.
+ */
+export const replicaCrossesRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  options: { copies: 2 },
+  async script (world) {
+    const [owner, replica] = await world.cluster(2)
+    const keys = owner.ownKeys
+    // an earlier replica has set up the replication between the two
+    await owner.get(keys.splice(0, 1))
+    await world.wait(REPLICATED)
+    const endLoads = world.database.holdLoads()
+    const loading = owner.get(keys)
+    await world.wait(MOMENT)
+    const deliver = world.hold(replica, owner)
+    const removal = replica.clear()
+    endLoads()
+    await loading
+    await world.wait(REPLICATED / 2)
+    owner.crash()
+    deliver()
+    await removal
+    await replica.expectCurrent(keys)
+  }
+}
