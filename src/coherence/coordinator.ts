@@ -69,6 +69,11 @@ export class Coordinator {
     this.#newcomers.set(id, this.#init.clock.now())
   }
 
+  /** Drops what this member holds of the removed values. It neither logs the removal nor notifies anybody. */
+  drop (removal: Removal): void {
+    this.#init.groups.get(removal.group)?.forget(removal)
+  }
+
   /** Whether this node has heard of the removal. */
   knows (ticket: Ticket): boolean {
     return this.#tickets.has(ticket)
@@ -128,7 +133,7 @@ export class Coordinator {
 
   /** Applies removals that this member hears of late, in their order. @param from - the member that reports them */
   learn (missed: readonly Announced[], from: string): void {
-    const { ring, groups, removals } = this.#init
+    const { ring, removals } = this.#init
     const tell = this.#toldLate(missed.length)
     const sets = new LateSets(removals, this.#tickets)
     const ofAll: Announced[] = []
@@ -140,7 +145,7 @@ export class Coordinator {
       } else if (part !== undefined) {
         // 1. this member was told of a removal; 2. a value that was set before it arrives late
         const keys = sets.removedBy(announced)
-        if (keys.length > 0) groups.get(removal.group)?.forget({ kind: 'keys', group: removal.group, keys })
+        if (keys.length > 0) this.drop({ kind: 'keys', group: removal.group, keys })
       } else {
         if (removal.kind !== 'keys') ofAll.push(announced)
         const others = this.#toBeToldLate(removal, from)
@@ -258,7 +263,7 @@ export class Coordinator {
     }
     removals.add({ ticket, removal })
     partWithUntold(ring, network, told)
-    groups.get(removal.group)?.forget(removal)
+    this.drop(removal)
   }
 
   /**

@@ -1,10 +1,11 @@
 // Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
-import { pause } from '../clock.js'
+import { pause, rightAfter } from '../clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../errors.js'
 import { LargePacketsLostError } from '../peer/port.js'
 import { STORE, removing, setting } from '../wire/messages.js'
+import { namesOf } from '../wire/removal.js'
 import { digestOf } from './announcer.js'
 import { groupByOwner } from './coordinator.js'
 import type { Clock } from '../clock.js'
@@ -34,15 +35,57 @@ export interface RemoverInit {
 /** The result of an attempt: the keys or members that are left to retry, and the error of each member that was not reached. */
 interface Left<T> { what: T[], unreached: Map<string, unknown> }
 
+/** Removals of one tick that travel as one. */
+interface Batch extends PromiseWithResolvers<void> {
+  /** The first of the removals. The others differ only in their keys. */
+  readonly removal: Removal
+  readonly names: Set<string>
+  /** For each caller, whether it has stopped waiting. */
+  readonly callers: Array<() => boolean>
+}
+
 export class Remover {
   readonly #init: RemoverInit
+  /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
+  #batches: Map<string, Batch> | undefined
 
   constructor (init: RemoverInit) {
     this.#init = init
   }
 
-  /** @throws InvalidationIncompleteError naming the members that were not reached */
-  async remove (removal: Removal, isStopped: () => boolean): Promise<void> {
+  /**
+   * Starts the first removal of a tick at once, and merges the later ones. Only keys of the same owners are merged, so
+   * an owner that does not answer neither delays nor fails the removal of other keys.
+   *
+   * @throws InvalidationIncompleteError naming the members that were not reached
+   */
+  remove (removal: Removal, isStopped: () => boolean): Promise<void> {
+    if (this.#batches === undefined) {
+      this.#batches = new Map()
+      rightAfter(() => { this.#flush() })
+      return this.#remove(removal, isStopped)
+    }
+    // a get that this process makes next finds nothing old in memory
+    this.#init.coordinator.drop(removal)
+    const owners = removal.kind === 'keys' && new Set(removal.keys.map(key => this.#ownerOf(key, removal.group)))
+    const id = JSON.stringify({ ...removal, keys: owners && [...owners].sort() })
+    const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
+    this.#batches.set(id, batch)
+    for (const name of namesOf(removal)) batch.names.add(name)
+    batch.callers.push(isStopped)
+    return batch.promise
+  }
+
+  #flush (): void {
+    const batches = this.#batches?.values() ?? []
+    this.#batches = undefined
+    for (const { removal, names, callers, resolve } of batches) {
+      const merged = removal.kind === 'keys' ? { ...removal, keys: [...names] } : removal
+      resolve(this.#remove(merged, () => callers.every(isStopped => isStopped())))
+    }
+  }
+
+  async #remove (removal: Removal, isStopped: () => boolean): Promise<void> {
     const { ring, network } = this.#init
     const { group } = removal
     const unreached = removal.kind === 'keys'
@@ -53,6 +96,8 @@ export class Remover {
 
   /** @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first */
   async set (replacement: Replacement, wait: 'all' | 'owner', isStopped: () => boolean): Promise<void> {
+    // a removal that was called earlier must not remove the new value
+    this.#flush()
     const { group, key } = replacement
     const ticket = this.#newTicket()
     const removal: Removal = { kind: 'keys', group, keys: [key] }
@@ -64,7 +109,7 @@ export class Remover {
       await this.#tellTheRest(owner, await this.#setAt(owner, ticket, replacement, hop), ticket, removal)
     }), isStopped)
     const [first] = unreached
-    if (first?.[1] instanceof LargePacketsLostError) await this.remove(removal, isStopped)
+    if (first?.[1] instanceof LargePacketsLostError) await this.#remove(removal, isStopped)
     if (first !== undefined) throw new OwnerUnreachableError({ group, key, peerId: this.#init.network.peer(first[0]).peerId, cause: first[1] })
     if (wait === 'owner') void this.#finish(ticket, removal)
   }

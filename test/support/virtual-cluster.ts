@@ -21,7 +21,7 @@ import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, Standalone
 import type { StandaloneService } from '../../src/standalone-node.js'
 import type { MemoryHost, WireEnd } from '../../src/testing/network.js'
 
-export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'>
+export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }
 /** With `load: undefined` the group has no loader. */
 export type TestGroupOptions<V = string> = Omit<GroupOptions<V>, 'load'> & { load?: GroupOptions<V>['load'] | undefined }
 /** The same options for all members, or a function of the member's name. */
@@ -52,9 +52,10 @@ export function useVirtualTime (): void {
     clock = new VirtualClock()
     Math.random = () => next()
   })
-  beforeEach(() => {
+  beforeEach(function () {
     clock?.beginTest()
-    next = seeded(1)
+    // with the same seed, a shared cluster would mistake this test's removals for those of the previous test
+    next = seeded(hash32(this.currentTest?.fullTitle() ?? ''))
   })
   afterEach(async function () {
     if (this.currentTest?.state === 'passed' && current?.isReusable === true) await current.closeGroups()
@@ -200,12 +201,12 @@ export class VirtualCluster<Name extends string> {
   /** Starts a member with this test's groups. Resolves as soon as it and the running members see each other. */
   async add (name: Name, options: MemberOptions = {}): Promise<void> {
     this.#checkUnshared()
-    const { metrics, ...init } = { ...typeof this.#options === 'function' ? this.#options(name) : this.#options, ...options }
+    const { metrics, listen, ...init } = { ...typeof this.#options === 'function' ? this.#options(name) : this.#options, ...options }
     const host = this.#network.place(0)
     const seed = createHash('sha256').update(`${name} ${this.#starts++}`).digest()
     const cache = await virtualClock().pausedDuring(generateKeyPairFromSeed('Ed25519', seed).then(privateKey => buildStandalone({
       init: { cluster: 'test', name, log: false, discovery: [], ...init },
-      addresses: { listen: [host.address], announce: [] },
+      addresses: { listen: listen ?? [host.address], announce: [] },
       transport: networkTransport(this.#network, host),
       privateKey,
       metrics
@@ -214,7 +215,11 @@ export class VirtualCluster<Name extends string> {
     this.#members.set(name, { cache, host })
     this.#createGroups(name, this.#groups)
     await cache.start()
-    await Promise.all(others.map(other => cache.addPeer(String(other.multiaddrs[0]))))
+    // a member without a port has to dial
+    await Promise.all(others.map(async other => {
+      const [from, to] = other.multiaddrs.length > 0 ? [cache, other] : [other, cache]
+      if (to.multiaddrs.length > 0) await from.addPeer(String(to.multiaddrs[0]))
+    }))
     if (init.membership === 'manual') await Promise.all(others.map(other => other.addPeer(String(cache.multiaddrs[0]))))
     await eventually(() => others.every(other => other.members.some(({ peerId }) => peerId.equals(cache.peerId))))
   }

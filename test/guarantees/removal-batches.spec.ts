@@ -1,0 +1,70 @@
+import { prometheusMetrics } from '@libp2p/prometheus-metrics'
+import { expect } from 'chai'
+import { Registry } from 'prom-client'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration } from '../support/virtual-time.js'
+
+describe('removals of one tick', () => {
+  useVirtualTime()
+
+  for (const method of ['remove', 'expire'] as const) {
+    it(`travel together, after the first one: ${method}`, async () => {
+      const registry = new Registry()
+      const metrics = prometheusMetrics({ registry, collectDefaultMetrics: false })
+      const cluster = await startCluster(['a', 'b'], name => name === 'a' ? { metrics } : {})
+      const groups = [await cluster.group(), await cluster.group()]
+      const keys = cluster.keys(200, 'b')
+      for (const { a } of groups) await a.getMany(keys)
+      await Promise.all(keys.flatMap(key => groups.map(({ a }) => a[method](key))))
+      expect(await registry.metrics()).to.match(/^groupcache_rpc_duration_seconds_count\{.*"remove".*\} 3$/m)
+      for (const { a } of groups) await a.getMany(keys)
+      expect(cluster.loads).to.have.length(2 * groups.length * keys.length)
+    })
+  }
+
+  it('keep their kind: an expiry leaves the stale value, and a removal does not', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    let version = 1
+    const { a } = await cluster.group({ staleWhileRevalidate: 60_000, load: () => version })
+    const [first, expired, removed] = cluster.keys(3, 'b') as [string, string, string]
+    await a.getMany([expired, removed])
+    version++
+    await Promise.all([a.remove(first), a.expire(expired), a.remove(removed)])
+    expect([await a.get(expired), await a.get(removed)]).to.deep.equal([1, 2])
+  })
+
+  it('take effect in this process at once, and before a set that follows them', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a, b } = await cluster.group()
+    for (const owner of ['a', 'b'] as const) {
+      const [first, key] = cluster.keys(2, owner) as [string, string]
+      await a.get(key)
+      const removals = [a.remove(first), a.remove(key)]
+      expect(a.peek(key)).to.equal(undefined)
+      await Promise.all([...removals, a.set(key, 'new')])
+      expect(await b.get(key)).to.equal('new')
+    }
+  })
+
+  it('go on when one caller aborts', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a, b } = await cluster.group()
+    const [first, aborted, key] = cluster.keys(3, 'b') as [string, string, string]
+    await b.get(key)
+    const controller = new AbortController()
+    const removals = [a.remove(first), rejection(a.remove(aborted, { signal: controller.signal })), a.remove(key)]
+    controller.abort()
+    expect((await Promise.all(removals))[1]?.name).to.equal('AbortError')
+    expect(b.peek(key)).to.equal(undefined)
+  })
+
+  it('fail only for the keys of an owner that does not answer', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+    const { a } = await cluster.group()
+    cluster.isolate('c')
+    const failures = cluster.keys(3, 'c').map(key => rejection(a.remove(key)))
+    expect(await duration(Promise.all(cluster.keys(3, 'b').map(key => a.remove(key))))).to.be.below(10_000)
+    for (const { name } of await Promise.all(failures)) expect(name).to.equal('InvalidationIncompleteError')
+  })
+})
