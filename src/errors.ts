@@ -229,11 +229,11 @@ export class OwnerUnreachableError extends Error {
 export class InvalidationIncompleteError extends Error {
   override name = 'InvalidationIncompleteError'
   readonly group: string
-  /** The members that were not reached. */
+  /** The members that were not reached. Empty if this process has weight 0 and knows no member that keeps values. */
   readonly members: readonly PeerId[]
 
   constructor (init: { group: string, members: readonly PeerId[], cause?: unknown }) {
-    super(`a removal in group ${show(init.group)} did not reach ${init.members.map(String).join(', ')}: ${messageOf(init.cause)}`, causeOf(init))
+    super(`a removal in group ${show(init.group)} did not reach ${init.members.join(', ') || 'any store'}: ${messageOf(init.cause)}`, causeOf(init))
     this.group = init.group
     this.members = init.members
   }

@@ -42,7 +42,7 @@ export class Warnings {
 
   /** All members have weight 0, so none keeps values. */
   nobodyKeeps (cluster: string): void {
-    this.#once('GROUPCACHE_NOBODY_KEEPS', `no member of cluster ${show(cluster)} keeps values, since all in reach have \`weight: 0\`, so each process loads and keeps its own, and removals reach no process that has no open port: start one with another \`weight\`, or a store, by \`groupcache store\` or \`createGroupcache({ store: true })\``)
+    this.#once('GROUPCACHE_NOBODY_KEEPS', `no member of cluster ${show(cluster)} keeps values, since all in reach have \`weight: 0\`, so each process loads and keeps its own, and removals and sets are rejected: start one with another \`weight\`, or a store, by \`groupcache store\` or \`createGroupcache({ store: true })\``)
   }
 
   #once (code: string, message: string): void {

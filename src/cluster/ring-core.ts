@@ -97,7 +97,7 @@ export class RingCore {
       onRefused: id => { this.#refuse(id) },
       onReadmitted: id => { init.onReadmitted?.(id) }
     })
-    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => view.get(id)?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
+    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, makeOffers: init.makeOffers, onProgress: init.onHandOver })

@@ -4,6 +4,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { pause, within } from '../clock.js'
 import { LEASE, MAX_MEMBERS, TAKE_OVER_TIMEOUT, REMOVALS_KEPT_FOR } from '../constants.js'
+import { InvalidationIncompleteError } from '../errors.js'
 import { abortReason, onAbortOf } from '../flight/abort-signal.js'
 import { Announcer } from './announcer.js'
 import { CatchUp, Reunion } from './catch-up.js'
@@ -37,8 +38,8 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
   random: () => number
   /** Called after this process stood still for `elapsed` milliseconds: the others may have given it up. */
   onStandstill?: (elapsed: number) => void
-  /** Whether a member has weight 0. @default none has */
-  onlyAsks?: (id: string) => boolean
+  /** Whether a member has weight 0. For this node: whether the user gave it that weight. */
+  onlyAsks: (id: string) => boolean
   /** Peers that members name as present, but that have not spoken to this node yet. @default none */
   strangers?: (() => readonly string[]) | undefined
   log: Logger
@@ -78,9 +79,10 @@ export class Coherence {
     this.#announcer = new Announcer(init)
     this.takeOverCheck = new TakeOverCheck({ ...init, recent: this.#recent })
     this.#coordinator = new Coordinator({ ...init, heardBy: id => this.takeOverCheck.heardBy(id), announcer: this.#announcer, removals: this.#removals, recent: this.#recent })
-    this.#remover = new Remover({ ...init, isRunning: () => this.#isRunning, announcer: this.#announcer, coordinator: this.#coordinator })
+    const isRunning = (): boolean => this.#isRunning
+    this.#remover = new Remover({ ...init, isRunning, announcer: this.#announcer, coordinator: this.#coordinator })
     this.#catchUp = new CatchUp({ ...init, recent: this.#recent, named: () => [...init.ring.others(), ...init.strangers?.() ?? []], learn: (missed, from) => { this.#coordinator.learn(missed, from) } })
-    this.#reunion = new Reunion({ ...init, catchUp: this.#catchUp, isRunning: () => this.#isRunning })
+    this.#reunion = new Reunion({ ...init, catchUp: this.#catchUp, isRunning })
     this.standing = new Standing({
       clock,
       onLapse: () => { for (const group of groups.values()) group.detachAll() },
@@ -262,7 +264,7 @@ export class Coherence {
     this.#coordinator.joined(id)
     if (!this.#lost.delete(id) || !this.#isRunning) return
     this.#init.network.peer(id).reached()
-    if (this.#init.onlyAsks?.(id) !== true) void this.standing.suspendFor(() => this.#reunion.with(id))
+    if (!this.#init.onlyAsks(id)) void this.standing.suspendFor(() => this.#reunion.with(id))
     else if (!this.#catchUp.isUpToDateWith(id)) void this.standing.suspendFor(() => within(this.#init.clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
   }
 
@@ -280,7 +282,17 @@ export class Coherence {
     return work()
   }
 
+  /**
+   * False in a client-only member that reaches no member that keeps values. Its removals are not complete, since a
+   * store may be running behind a proxy or a firewall. They are still logged, and the store asks for them on contact.
+   */
+  get #reachesKeeper (): boolean {
+    const { ring, network, onlyAsks } = this.#init
+    return !onlyAsks(ring.self) || ring.others().some(id => !onlyAsks(id) && !network.peer(id).isGone)
+  }
+
   async #until (signal: AbortSignal | undefined, removal: Removal, work: (isOver: () => boolean) => Promise<void>): Promise<void> {
+    const wasInReach = this.#reachesKeeper
     let isOver = false
     const ended = Promise.withResolvers<never>()
     const listenNoMore = onAbortOf(signal, () => { ended.reject(abortReason(signal)) })
@@ -291,12 +303,15 @@ export class Coherence {
       await Promise.race([done, ended.promise])
     } catch (err) {
       // even if the removal fails, this node forgets its own copies
-      this.#init.groups.get(removal.group)?.forget(removal)
+      this.#coordinator.drop(removal)
       throw err
     } finally {
       isOver = true
       this.#underWay.delete(ended.reject)
       listenNoMore()
     }
+    if (wasInReach && this.#reachesKeeper) return
+    const cause = new Error('this process has weight 0, and so have all members that it reaches')
+    throw new InvalidationIncompleteError({ group: removal.group, members: [], cause })
   }
 }

@@ -113,7 +113,8 @@ export class Entries {
       // the entry was stored after all: shorten the life of the mark that keeps others from waiting for it
       if (begun?.vain !== undefined) await this.#group.set(begun.vain, true, { ttl: MADE, wait: 'owner' })
     } catch (err) {
-      if ((err as Error).name !== 'NotStartedError') throw err
+      // while no store is in reach, this process keeps the entry for itself
+      if (!['NotStartedError', 'InvalidationIncompleteError'].includes((err as Error).name)) throw err
     } finally {
       await begun?.claim?.set(true, { ttl: MADE })
     }

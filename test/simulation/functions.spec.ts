@@ -6,6 +6,7 @@ import { ConnectionLostError } from '../../src/errors.js'
 import { Verdicts } from '../../src/membership/verdicts.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
+import { rejection } from '../support/thrown.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
 const LONG = 3 * REMOVALS_KEPT_FOR
@@ -34,7 +35,7 @@ describe('a store keeps its values when a function wakes', () => {
     const heal = cluster.cut([store], [first])
     first.thaw('timers first')
     await cluster.run(SETTLED)
-    await cluster.done(first.group.remove('after'))
+    await cluster.done(rejection(first.group.remove('after')))
     heal()
     await cluster.run(SETTLED)
     expect([store.sees(), store.group.stats().items]).to.deep.equal([first.sees(), KEYS.length])
@@ -106,7 +107,7 @@ describe('a store keeps its values when a function wakes', () => {
     const { cluster, store, first, second } = await filled(2)
     const heal = cluster.cut([first], [store, second])
     await cluster.run(2 * SETTLED)
-    await cluster.done(first.group.remove('k0'))
+    await cluster.done(rejection(first.group.remove('k0')))
     first.freeze()
     heal()
     store.membership.hear(first.id, { ...first.membership.self, incarnation: first.membership.self.incarnation + 1 })
@@ -122,7 +123,7 @@ describe('a store keeps its values when a function wakes', () => {
     const { cluster, store, first } = await filled(1)
     const heal = cluster.cut([store], [first])
     await cluster.run(2 * SETTLED)
-    await cluster.done(first.group.remove('k0'))
+    await cluster.done(rejection(first.group.remove('k0')))
     heal()
     await cluster.run(2 * SETTLED)
     expect([store.group.peek('k0'), store.group.stats().items]).to.deep.equal([undefined, KEYS.length - 1])

@@ -180,6 +180,7 @@ export class GroupNode implements Peers {
     this.#member = { peerId, name: self, self: false, state: 'alive', weight: 1, incarnation: 0, multiaddrs: [] }
     this.clock = new NodeClock(network.clock)
     this.coherence = new Coherence({
+      onlyAsks: () => false,
       ring: { self, has: id => this.ring.includes(id), others: () => this.ring.filter(id => id !== self), owner: () => this.owner(), successor: () => this.successor() },
       network: this.network,
       groups: this.#groups,

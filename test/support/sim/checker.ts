@@ -218,6 +218,8 @@ export class Checker {
     this.counts.unresolved++
     this.#init.trace.add(change.node.name, `${change.what} of ${change.keys.join()} failed: ${err.name}: ${err.message}`)
     if (change.node.isStopped || (change.mayLeave && err.name === 'AbortError')) return
+    // a client-only member has no store in reach
+    if (this.#init.loadersGo && (err as { members?: unknown[] }).members?.length === 0) return
     if (this.#init.network.hasOnlyFirewalls(change.calledAt - this.#init.calmAfter)) this.fail(`a removal failed though others reach whomever it did not: ${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`)
     if (this.isCalmSince(change.calledAt)) this.fail(`a removal failed though nothing was wrong: ${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`)
   }

@@ -19,7 +19,7 @@ describe('a process that wants to take values up', () => {
     const clock = new FakeClock()
     const network = new FakeNetwork('b', 'me')
     const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
     coherence.start()
     network.onCatchUp = async () => {
       // without pauses this clock would never go on
@@ -50,7 +50,7 @@ describe('a process that wakes', () => {
     const clock = new FakeClock()
     const network = new FakeNetwork('b', 'c', 'me')
     const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
     coherence.start()
     await clock.advance(MAX_STANDSTILL)
     if (isGone) network.gone.add('b')
@@ -105,7 +105,7 @@ describe('a process that wakes', () => {
       const clock = new FakeClock()
       const network = new FakeNetwork('b', 'me')
       const group = new FakeGroup()
-      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
       coherence.start()
       await clock.advance(MAX_STANDSTILL)
       network.onCatchUp = async () => { throw new Error('connection refused') }
@@ -201,7 +201,7 @@ describe('a value to be set that lies at its owner while that is frozen', () => 
       const network = new FakeNetwork('me', 'b')
       const group = new FakeGroup()
       network.onCatchUp = onCatchUp
-      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
       coherence.start()
       clock.slept = MAX_STANDSTILL + 1
       const served = coherence.serveSet(7, REPLACEMENT, 'owner')
@@ -220,7 +220,7 @@ describe('a removal under way when the node stops', () => {
     const network = new FakeNetwork('b', 'me')
     network.onRemove = () => new Promise(() => {})
     const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock: new FakeClock(), random: seeded(1), log: fakeLog() })
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock: new FakeClock(), random: seeded(1), log: fakeLog() })
     coherence.start()
     const removals = [coherence.remove(keys('k')), coherence.remove({ kind: 'all', group: 'g' })].map(rejection)
     network.ring = ['me']
@@ -233,7 +233,7 @@ describe('a removal under way when the node stops', () => {
     const network = new FakeNetwork('me')
     const group = new FakeGroup()
     const clock = new FakeClock()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, clock, random: seeded(1), log: fakeLog() })
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
     coherence.start()
     const remove = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
