@@ -31,7 +31,7 @@ describe('five processes', function () {
   })
   afterEach(endWorkers)
 
-  it('load a cold key once for 10,000 concurrent gets spread over all of them', async () => {
+  it('[gate] load a cold key once for 10,000 concurrent gets spread over all of them', async () => {
     for (const key of ['cold-1', 'cold-2', 'cold-3']) {
       const answers = await Promise.all(workers.map(worker => worker.call('getTimes', key, 2_000)))
       const owner = await (workers[0] as WorkerProcess).call('owner', key)
@@ -42,7 +42,7 @@ describe('five processes', function () {
   })
 
   for (const [count, word] of [[1, 'one is'], [2, 'two are']] as const) {
-    it(`go on without one failed get when ${word} killed, all forget it long before they would a silent one, and no more is loaded than was lost`, async () => {
+    it(`[gate] go on without one failed get when ${word} killed, all forget it long before they would a silent one, and no more is loaded than was lost`, async () => {
       const victims = workers.slice(0, count)
       const survivors = workers.slice(count)
       const names = victims.map(({ name }) => name)

@@ -56,7 +56,7 @@ describe('a cluster of processes', function () {
     }
   }
 
-  it('restarts one after the other, and the origin hardly notices', async () => {
+  it('[gate] restarts one after the other, and the origin hardly notices', async () => {
     await begin(5)
     for (const { name } of [...workers]) {
       await leave(workers.find(worker => worker.name === name) as WorkerProcess)

@@ -11,7 +11,7 @@ const LIMIT = 64
 const MOST = 2
 
 describe('forty groups', () => {
-  it(`take less than ${MOST} times the limit of their node, however many values they ask for`, async function () {
+  it(`[gate] take less than ${MOST} times the limit of their node, however many values they ask for`, async function () {
     this.timeout(300_000)
     const args = ['--groups', '40', '--mib', String(LIMIT), '--gets', '200000', '--run', 'node|string']
     const { file, flags } = program(new URL('../../bench/memory.ts', import.meta.url))

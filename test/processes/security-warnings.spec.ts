@@ -32,7 +32,7 @@ describe('a process', function () {
   this.timeout(300_000)
   afterEach(stopNodes)
 
-  it('whose discovery finds a cluster that refuses it is warned, once', async () => {
+  it('[gate] without the secret cannot join a cluster, and is warned once', async () => {
     const member = await startNode({ secret: 'what only the members know' })
     const said = await warningsOf(`{ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(member))}])] }`, { expected: 1 })
     expect(said).to.have.length(1)

@@ -26,7 +26,8 @@ class Service {
   readonly #calls: IpcCalls
 
   constructor (file: string, name: string, cluster: string) {
-    this.process = fork(file, [name, cluster], { execArgv: [] })
+    // The test kills a member, of which the others would warn.
+    this.process = fork(file, [name, cluster], { execArgv: ['--disable-warning=GROUPCACHE_MEMBER_DIED'] })
     this.#calls = new IpcCalls(name, (message, onSent) => this.process.send(message, onSent))
     this.ready = new Promise((resolve, reject) => {
       this.process.on('message', message => { if (message === 'ready') resolve(); else this.#calls.onAnswer(message as Answer) })

@@ -1,0 +1,20 @@
+# What the gate leaves out: other versions of Node.js, frameworks, recipes, broken networks and thousands of seeds.
+name: All tests
+on:
+  schedule:
+    - cron: '43 2 * * *'
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false, fetch-depth: 0 }
+      - uses: actions/setup-node@v4
+        with: { node-version: 20, cache: npm }
+      - run: npm ci
+      # as root, which network namespaces need
+      - run: sudo env "PATH=$PATH" npm run test:all

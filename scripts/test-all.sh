@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# npm run test:all: every spec, the other versions of Node.js, 2,000 seeds of the simulation, and the demo.
+# A step that fails does not keep the next from running. As root on Debian it first installs the programs that tests need.
+set -uo pipefail
+cd "$(dirname "$0")/.."
+
+failed=()
+step () {
+  printf '\n=== %s (%d s)\n' "$*" "$SECONDS"
+  "$@" || failed+=("$*")
+}
+on () { npx --yes -p "node@$1" -c "${*:2}"; }
+# Runs two commands side by side, one on each core.
+both () {
+  eval "$1" &
+  local first=$! result=0
+  eval "$2" || result=1
+  wait "$first" && return "$result"
+}
+
+missing=()
+# network namespaces and firewalls; the live page in a browser; our metrics and alert rules; the Fastify example's database
+for need in ip:iproute2 nft:nftables chromium:chromium promtool:prometheus; do command -v "${need%:*}" >/dev/null || missing+=("${need#*:}"); done
+ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || missing+=(postgresql)
+if [ "${#missing[@]}" -gt 0 ] && command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then
+  step apt-get update -qq
+  step apt-get install -y -qq --no-install-recommends "${missing[@]}"
+fi
+# Several specs run these, and must not install them at the same time.
+npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version || exit 1
+
+npm run build || exit 1
+step node scripts/test.mjs all
+# Each in one process, which has to end by itself: what is left running shows.
+step both 'on 22 node scripts/test.mjs --jobs 1 --short unit guarantees' 'on 24 node scripts/test.mjs --jobs 1 --short unit guarantees cluster'
+step both 'on 24 node scripts/simulate.mjs coherence --from 300 --count 1000' 'on 24 node scripts/simulate.mjs coherence --kind crashes --from 60 --count 1000'
+step npm run demo -- --seconds 12
+
+printf '\nin %d s\n' "$SECONDS"
+[ "${#failed[@]}" = 0 ] || { printf 'failed: %s\n' "${failed[@]}"; exit 1; }
