@@ -31,7 +31,7 @@ import { OperatorLog } from './metrics/operator-log.js'
 import { outside } from './outside.js'
 import { settingsOf } from './settings.js'
 import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption } from './validation.js'
-import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfRefusal, warnOfTakenName } from './warnings.js'
+import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfTakenName } from './warnings.js'
 import { folderKeysOf } from './security/cluster-security.js'
 import { DAY, DISMISS, FIGURES } from './wire/messages.js'
 import type { KeptValues } from './folder/kept-values.js'
@@ -93,8 +93,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     tagOf: makeTag
   })
 
-  readonly #readiness = new Readiness(() => this.#cluster.core.names, () => this.members.length, () => this.#search.isOver)
-  readonly #search = new Search(systemClock, () => { this.#readiness.recheck() })
+  readonly #search: Search = new Search(systemClock, () => { this.#readiness.recheck() })
+  readonly #readiness = new Readiness(() => this.#cluster.core.names, () => this.members.length, this.#search)
   readonly #life = new Lifecycle({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
 
   /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
@@ -196,10 +196,10 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       },
       finds: {
         isManual: settings.membership === 'manual',
-        connect: (peer, options) => this.#search.follow(warnOfRefusal(admission.add(peer, { ...options, byUser: false }))),
+        connect: (peer, options) => this.#search.follow(admission.add(peer, { ...options, byUser: false })),
         isSettled: peer => this.#cluster.known.isSettled(peer),
         whose: address => this.#cluster.known.whose(address),
-        replace: (peers, keep) => this.#search.follow(warnOfRefusal(admission.replace(peers, keep)))
+        replace: (peers, keep) => this.#search.follow(admission.replace(peers, keep))
       },
       clock: systemClock,
       random: Math.random

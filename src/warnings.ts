@@ -19,10 +19,12 @@ export class Warnings {
     if (open.length > 0) this.#once('GROUPCACHE_NO_SECRET', `anybody who can reach ${open.join(', ')} can join this cache, read it and change it: give all nodes the same \`secret\``)
   }
 
-  /** A node with a wrong secret would otherwise stay alone without a word. */
-  refusal (err: unknown): void {
-    const refused = err instanceof AggregateError ? err.errors.find((each: unknown) => each instanceof HandshakeRefusedError) as unknown : err
-    if (refused instanceof HandshakeRefusedError) this.#once('GROUPCACHE_HANDSHAKE_REFUSED', refused.message)
+  /** A node with a wrong secret would otherwise stay alone without a word. @returns the refusal in `err`, if any */
+  refusal (err: unknown): HandshakeRefusedError | undefined {
+    const errors: unknown[] = err instanceof AggregateError ? err.errors : [err]
+    const refused = errors.find(each => each instanceof HandshakeRefusedError)
+    if (refused !== undefined) this.#once('GROUPCACHE_HANDSHAKE_REFUSED', refused.message)
+    return refused
   }
 
   /** A node whose name another live process has owns nothing, which shows nowhere else. */
@@ -74,14 +76,8 @@ export function warnOfNobodyKeeping (cluster: string): void {
   warnings.nobodyKeeps(cluster)
 }
 
-/** Settles as a discovery source's attempt to connect does, and warns if the handshake was refused. */
-export async function warnOfRefusal<T> (attempt: Promise<T>): Promise<T> {
-  try {
-    return await attempt
-  } catch (err) {
-    warnings.refusal(err)
-    throw err
-  }
+export function warnOfRefusal (err: unknown): HandshakeRefusedError | undefined {
+  return warnings.refusal(err)
 }
 
 /** Whether other machines may reach an address that is listened on. */

@@ -4,6 +4,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { nextRound, rightAfter } from '../clock.js'
 import { abortReason, onAbortOf } from '../flight/abort-signal.js'
 import { NameTakenError } from '../errors.js'
+import { warnOfRefusal } from '../warnings.js'
 import type { Clock, Timer } from '../clock.js'
 import type { View } from './view.js'
 import type { Logger } from '@libp2p/interface'
@@ -15,6 +16,8 @@ const LOOK_AROUND = 1_200
 
 /** Tracks whether this node has asked all discovery sources, and tried every address that they named. After that, it need not wait for members that are not there. */
 export class Search {
+  /** The latest handshake that a discovered peer refused. */
+  refusal: Error | undefined
   readonly #clock: Clock
   readonly #onOver: () => void
   #underWay = 0
@@ -44,7 +47,7 @@ export class Search {
 
   stop (): void {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
-    this.#timer = undefined
+    this.#timer = this.refusal = undefined
     this.#hasLooked = false
   }
 
@@ -58,7 +61,10 @@ export class Search {
         if (this.isOver) this.#onOver()
       })
     }
-    asking.then(end, end)
+    asking.then(end, (err: unknown) => {
+      this.refusal = warnOfRefusal(err) ?? this.refusal
+      end()
+    })
     return asking
   }
 }
@@ -67,22 +73,27 @@ export class Readiness {
   readonly #names: () => NameCheck
   readonly #size: () => number
   readonly #waiting = new Set<Waiter>()
-  readonly #isSearchOver: () => boolean
+  readonly #search: Search
   /** A check of the waiters is scheduled. */
   #isDue = false
 
-  /** @param size - how many members there are @param isSearchOver - see {@link Search} */
-  constructor (names: () => NameCheck, size: () => number, isSearchOver = () => false) {
+  /** @param size - how many members there are */
+  constructor (names: () => NameCheck, size: () => number, search: Search) {
     this.#names = names
     this.#size = size
-    this.#isSearchOver = isSearchOver
+    this.#search = search
   }
 
-  /** @param ifThere - fewer members will do once the search is over @throws NameTakenError */
+  /**
+   * @param ifThere - fewer members will do once the search is over
+   * @throws NameTakenError, or HandshakeRefusedError if this node is alone only because the others refuse it
+   */
   isReady (wanted: number, ifThere = false): boolean {
     const names = this.#names()
     if (names.taken !== undefined) throw names.taken
-    return (this.#size() >= wanted || (ifThere && this.#isSearchOver())) && !names.isPending
+    const { isOver, refusal } = this.#search
+    if (ifThere && isOver && refusal !== undefined && this.#size() === 1) throw refusal
+    return (this.#size() >= wanted || (ifThere && isOver)) && !names.isPending
   }
 
   wait (wanted: number, signal: AbortSignal | undefined, ifThere = false): Promise<void> {

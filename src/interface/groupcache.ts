@@ -300,6 +300,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws the signal's reason when it aborts first: AbortError, TimeoutError, or what it was given
    * @throws NotStartedError when the node is stopped meanwhile
    * @throws NameTakenError while another live process, that is older, has this node's `name`
+   * @throws HandshakeRefusedError with `ifThere`, when this node is alone because the others refuse it
    */
   ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void>
   stats (): GroupcacheStats

@@ -3,7 +3,10 @@
 import { expect } from 'chai'
 import { setTimeout as wait } from 'node:timers/promises'
 import { bootstrap, createGroupcache, pull } from '../../src/index.js'
+import { rejection } from '../support/thrown.js'
 import type { Discovery, StandaloneGroupcache } from '../../src/index.js'
+
+const SECRET = 'a secret that only one process has'
 
 describe('ready() that waits only for members that there are', () => {
   const nodes: StandaloneGroupcache[] = []
@@ -21,6 +24,15 @@ describe('ready() that waits only for members that there are', () => {
       await node.ready({ members: 2, ifThere: true, signal: AbortSignal.timeout(60_000) })
       expect(node.members).to.have.length(1)
     }
+  })
+
+  it('rejects where the others refuse this process, until one lets it in', async () => {
+    const other = await createGroupcache({ cluster: 'if there', listen: ['127.0.0.1:0'], discovery: [], secret: SECRET })
+    nodes.push(other)
+    const node = await start(bootstrap(other.multiaddrs))
+    expect((await rejection(node.ready({ members: 2, ifThere: true }))).name).to.equal('HandshakeRefusedError')
+    await node.addPeer(String((await start()).multiaddrs[0]))
+    await node.ready({ members: 3, ifThere: true })
   })
 
   it('resolves with the others where they are, however long a source takes to name them', async () => {

@@ -11,7 +11,7 @@ import type { NameCheck } from '../../../src/cluster/readiness.js'
 class Growing {
   size = 1
   names: Pick<NameCheck, 'taken' | 'isPending'> = { taken: undefined, isPending: false }
-  readonly readiness = new Readiness(() => this.names as NameCheck, () => this.size)
+  readonly readiness = new Readiness(() => this.names as NameCheck, () => this.size, new Search(new FakeClock(), () => {}))
 
   join (names = this.names): void {
     this.size++
