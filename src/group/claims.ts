@@ -304,7 +304,7 @@ export class Claims<V> {
           return make(context)
         }, said, () => stillOld()?.previous)
       }
-      made = await loads.unlessFailed(key, flight, run).catch((err: unknown) => {
+      made = await loads.unlessFailed(key, flight, run, { isKnown: old !== undefined }).catch((err: unknown) => {
         const fallback = flight.detached || !isLoadFailure(err) ? undefined : owner === peers.self ? cache.fallback(key, clock.now())?.apart() : stillOld()?.fallback
         if (fallback !== undefined) return fallback
         if (flight.isUntouched && (!isTried || err instanceof OverloadedError)) this.#refused.add(flight)

@@ -24,7 +24,7 @@ import type { Encoder } from './encoder.js'
 import type { FormerOwners } from './former-owners.js'
 import type { LoadCounts, Loaded, LocalLoader } from './local-loader.js'
 import type { Peers } from './peers.js'
-import type { OldAnswers } from './source.js'
+import type { Attempt, OldAnswers } from './source.js'
 
 export interface OwnLoadsInit<V> {
   name: string
@@ -61,6 +61,8 @@ interface Try {
   readonly asker?: string | undefined
   /** The caller has already checked that the source may be tried. */
   readonly isGranted?: boolean
+  /** The owner is another member, and has an expired value. */
+  readonly isKnown?: boolean
 }
 
 const NOT_LOADED = new Error('there is nothing to take over')
@@ -81,7 +83,7 @@ export class OwnLoads<V> {
 
   constructor (init: OwnLoadsInit<V>) {
     this.#init = init
-    this.#source = new Source({ clock: init.clock, load: key => { this.#renew(key) }, onOld: init.onOld })
+    this.#source = new Source({ clock: init.clock, load: key => this.#renew(key), onOld: init.onOld })
     this.flights = new Flights(init.clock)
     this.forOthers = new Flights(init.clock)
     this.#others = new OtherLoaders(init)
@@ -154,7 +156,7 @@ export class OwnLoads<V> {
       const old = isOld ? await oldAt(owner, key, flight, this.#init) : undefined
       // the key, or a tag of the value, may be removed while this waits for its turn
       return loader.load(key, flight, () => old !== undefined && flight.mayKeep(old.tags) ? old.previous : undefined) as Promise<Loaded>
-    })).wait({ caller })
+    }, { isKnown: isOld })).wait({ caller })
   }
 
   /** Asks the member that loads `key` for this member which keys its load waits for. */
@@ -166,13 +168,15 @@ export class OwnLoads<V> {
   refresh (key: string): void {
     const { clock } = this.#init
     if (!this.canLoad || this.flights.get(key) !== undefined || this.#failures.get(key, clock.now()) !== undefined) return
-    if (this.#source.refusal(key, { hasOld: true }) === undefined) this.#renew(key)
+    if (this.#source.refusal(key, { isKnown: true, hasOld: true }) === undefined) this.#renew(key)
   }
 
-  #renew (key: string): void {
+  /** @returns whether a load has begun */
+  #renew (key: string): boolean {
     const { cache, clock, log, peers } = this.#init
-    if (!this.canLoad || !peers.isOpen || !peers.isOwner(key) || this.flights.get(key) !== undefined || cache.owned(key, clock.now()) !== undefined) return
+    if (!this.canLoad || !peers.isOpen || !peers.isOwner(key) || this.flights.get(key) !== undefined || cache.owned(key, clock.now()) !== undefined) return false
     this.#flightFor(key, { isGranted: true }).goOn(err => { log('a value could not be loaded anew - %e', err) })
+    return true
   }
 
   /**
@@ -313,29 +317,31 @@ export class OwnLoads<V> {
   }
 
   /** Runs `work`, unless the key failed a moment ago, or the source has failed so often that this key must wait for a later try; see source.ts. */
-  async unlessFailed<T> (key: string, flight: { readonly isUntouched: boolean }, work: () => T | Promise<T>, { earlier, isGranted = false }: Try = {}): Promise<T> {
-    const failure = this.#failures.get(key, this.#init.clock.now()) ?? (isGranted ? undefined : this.#source.refusal(key, { hasOld: this.#hasOld(key), earlier }))
-    // a retry after the owner's failure throws the error unchanged, so that the caller can prefer the owner's error to that of another key
-    if (failure !== undefined) throw earlier !== undefined || !(failure instanceof LoadError) || failure.key === key ? failure : new LoadError({ group: this.#init.name, key, cause: failure.cause })
+  async unlessFailed<T> (key: string, flight: { readonly isUntouched: boolean }, work: () => T | Promise<T>, why: Try = {}): Promise<T> {
+    const failure = this.#failures.get(key, this.#init.clock.now()) ??
+      (why.isGranted === true ? undefined : this.#source.refusal(key, this.#attempt(key, why)))
+    if (failure !== undefined) {
+      const isOfOtherKey = failure instanceof LoadError && failure.key !== key
+      throw isOfOtherKey ? new LoadError({ group: this.#init.name, key, cause: failure.cause }) : failure
+    }
     try {
       const loaded = await work()
-      this.#source.loaded(key)
+      this.#source.succeeded(key)
       return loaded
     } catch (err) {
       if (isLoadFailure(err) && flight.isUntouched) {
         this.#failures.remember(key, err)
-        if (err instanceof LoadError) this.#source.failed(key, err, { hasOld: this.#hasOld(key) })
+        if (err instanceof LoadError) this.#source.failed(key, err, this.#attempt(key, why))
       }
       throw err
     }
   }
 
-  /** Whether there is an old value to answer with. */
-  #hasOld (key: string): boolean {
+  #attempt (key: string, { earlier, isKnown = false }: Try): Attempt {
     const { cache, clock } = this.#init
-    if (!cache.has(key)) return false
+    if (!cache.has(key)) return { isKnown, hasOld: false, earlier }
     const now = clock.now()
-    return (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined
+    return { isKnown: true, hasOld: (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined, earlier }
   }
 
   /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. @returns an entry if the value came with others, and is stored already */

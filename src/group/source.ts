@@ -1,32 +1,33 @@
 // Decides when a failing source is tried again: less often than callers ask, and soon after it recovers.
 //
-// - A key that fails again and again is tried after pauses that grow.
-// - When one key after the other fails, and none is loaded, the source is down. Then keys that have failed, or have an old value, are not tried individually:
-//   now and then one such key is tried for all. Any other key always gets its first try, because perhaps only the failed keys are bad.
-// - After the first load that brings a value, all keys may be tried again. Keys that were answered with an old value meanwhile are renewed at once.
+// - A key that keeps failing is retried with exponential back-off.
+// - When several keys of one kind fail in a row, the circuit breaker of that kind opens, and lets only an occasional
+//   probe through. Kinds do not affect each other, so requests for missing rows never delay the renewal of others.
+//   A key without an old value always gets its first try.
+// - Any success closes all breakers. Refused keys are retried in the background.
 
 import { MAX_REMEMBERED_FAILURES } from '../constants.js'
 import { isAnswer } from '../errors.js'
 import { putLast } from '../limits.js'
 import type { Clock, Timer } from '../clock.js'
 
-/** A key may fail this many times in a row without a pause, so that a passing fault makes nobody wait. */
+/** A key may fail this many times in a row without a back-off, so that a transient fault makes nobody wait. */
 const FREE_TRIES = 3
-/** The pause after the n-th further failure is min(LONGEST_PAUSE, FIRST_PAUSE · 2ⁿ⁻¹) ms. Values should be fresh within a second after the source recovers. */
-const FIRST_PAUSE = 100
-const LONGEST_PAUSE = 800
-/** The source is down when so many keys have failed in a row, over so many milliseconds. */
-const KEYS_IN_A_ROW = 5
-const TIME_IN_A_ROW = 250
-/** Milliseconds between two tries while the source is down. */
-const PROBE_PAUSE = 700
-/** For this many milliseconds without a success, this member retries every key whose owner's load failed. After that it retries one key per PROBE_PAUSE, because queries may never be answered. */
-const IN_VAIN = 1_000
-/** Milliseconds after which a failure, and a key that was asked for in vain, are forgotten. Until then the key is retried without another get, though never more often than it was asked for. */
-const REMEMBERED_FOR = 60_000
-const LOOK_EVERY = 100
-/** After the source recovers, at most this many keys are renewed at a time. Each waits for its turn like any other load. */
-const MAX_RENEWED = 1_000
+/** The back-off after the n-th further failure is min(MAX_BACKOFF, MIN_BACKOFF · 2ⁿ⁻¹) ms. */
+const MIN_BACKOFF = 100
+const MAX_BACKOFF = 800
+/** A breaker opens when this many keys have failed, and no load has succeeded for OPEN_AFTER ms. */
+const KEYS_TO_OPEN = 5
+const OPEN_AFTER = 250
+/** Replaces OPEN_AFTER while only owners have failed. This member's own tries may hang, and never fail. */
+const OPEN_AFTER_OWNERS = 1_000
+/** Milliseconds between two probes. Values should be fresh within a second after the source recovers. */
+const PROBE_INTERVAL = 700
+/** Milliseconds after which a failure and a refused get are forgotten. */
+const MEMORY = 60_000
+/** The background retries run at this interval in milliseconds, for at most MAX_RETRIES keys at a time. */
+const RETRY_INTERVAL = 100
+const MAX_RETRIES = 1_000
 
 /** A group answers with old values, because loading fails. */
 export interface OldAnswers {
@@ -37,166 +38,165 @@ export interface OldAnswers {
 
 export interface SourceInit {
   clock: Clock
-  /** Loads a key for which nobody waits. */
-  load: (key: string) => void
-  /** Called when the group begins to answer with old values because loading fails, and with undefined when that is over. */
+  /** Loads a key for which nobody waits. @returns whether a load has begun */
+  load: (key: string) => boolean
+  /** Called when the group begins to answer with old values because loading fails, and with undefined at the end. */
   onOld: (old: OldAnswers | undefined) => void
 }
 
-/** The record of a key that failed. */
-interface Trouble { since: number, failures: number, error: Error, at: number, nextAt: number, isOld: boolean }
-
-export interface Wish {
+/** What is known of a key that is to be loaded. */
+export interface Attempt {
+  /** The key has loaded before. */
+  readonly isKnown: boolean
   /** There is an old value to answer with. */
   readonly hasOld: boolean
   /** The error with which the owner's own load failed. */
   readonly earlier?: Error | undefined
 }
 
+/**
+ * - known: has loaded before, and not failed since; retried: has loaded before, and failed since
+ * - new: has never loaded
+ * - failing: has used up its free tries, as a deleted row soon does
+ * - failover: has failed at its owner
+ */
+type Kind = 'known' | 'retried' | 'new' | 'failing' | 'failover'
+
+interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: number }
+interface Failure { count: number, error: Error, since: number, retryAt: number, hasOld: boolean }
+
 export class Source {
   readonly #init: SourceInit
-  readonly #troubles = new Map<string, Trouble>()
-  /** The keys to retry: their old value could not be renewed, or their load was refused. `times` counts the refused gets. */
-  readonly #wanted = new Map<string, { askedAt: number, times: number }>()
-  /** The failures since the last successful load. */
-  #row: { readonly since: number, readonly keys: Set<string>, last: Error } | undefined
-  #probeAt = -Infinity
-  /** Retries of loads that failed at their owners: since when no retry has brought a value, and when the next is allowed. */
-  readonly #second = { since: -Infinity, nextAt: -Infinity }
-  #old: OldAnswers | undefined
+  readonly #failures = new Map<string, Failure>()
+  /** Holds only the failures since the last success. */
+  readonly #breakers = new Map<Kind, Breaker>()
+  /** The keys to retry in the background: once for each refused get, and once more after a success. */
+  readonly #refused = new Map<string, { isKnown: boolean, at: number, gets: number }>()
+  #isOld = false
   #timer: Timer | undefined
 
   constructor (init: SourceInit) {
     this.#init = init
   }
 
-  /** Whether the source is down. */
-  #isDown (now: number): boolean {
-    return this.#row !== undefined && this.#row.keys.size >= KEYS_IN_A_ROW && now - this.#row.since >= TIME_IN_A_ROW
+  /** Returns the error with which to refuse a load now; undefined = the caller may load the key. */
+  refusal (key: string, { isKnown, hasOld, earlier }: Attempt): Error | undefined {
+    const now = this.#init.clock.now()
+    const failure = this.#failureOf(key, now)
+    if (earlier !== undefined) this.#count('failover', key, earlier, now + OPEN_AFTER_OWNERS)
+    else if (failure === undefined && !hasOld) return undefined
+    const breaker = this.#openBreaker(earlier === undefined ? kindOf(isKnown, failure) : 'failover', now)
+    if (isDue(failure, breaker, now)) {
+      if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
+      return undefined
+    }
+    if (earlier === undefined && (hasOld || breaker !== undefined)) {
+      const gets = Math.max(0, this.#refused.get(key)?.gets ?? 0) + 1
+      putLast(this.#refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
+      this.#timer ??= this.#init.clock.setTimeout(this.#retry, RETRY_INTERVAL)
+    }
+    return earlier ?? failure?.error ?? breaker?.error
   }
 
-  /** Returns the error with which to refuse a load now; undefined = the caller may load the key, and this counts as its try. */
-  refusal (key: string, { hasOld, earlier }: Wish): Error | undefined {
-    if (earlier === undefined && this.#row === undefined && this.#troubles.size === 0) return undefined
-    const now = this.#init.clock.now()
-    const isDown = this.#isDown(now)
-    const trouble = this.#troubles.get(key)
-    const isPast = trouble !== undefined && now - trouble.at >= REMEMBERED_FOR
-    if (earlier !== undefined && (isDown || now < this.#second.nextAt)) {
-      const error = trouble?.error ?? this.#row?.last ?? earlier
-      // record a failure, so that the key gets no free first try here if its owner cannot be asked next time
-      if (trouble === undefined) putLast(this.#troubles, key, { since: now, failures: 1, error, at: now, nextAt: now, isOld: hasOld }, MAX_REMEMBERED_FAILURES)
-      return error
-    }
-    if (earlier !== undefined) {
-      if (now - this.#second.since >= REMEMBERED_FOR) this.#second.since = now
-      if (now - this.#second.since >= IN_VAIN) this.#second.nextAt = now + PROBE_PAUSE
-    }
-    if (isDown && (hasOld || (trouble !== undefined && !isPast))) {
-      if (now >= this.#probeAt) {
-        this.#probeAt = now + PROBE_PAUSE
-        return undefined
-      }
-      this.#want(key, now)
-      return trouble?.error ?? this.#row?.last
-    }
-    if (trouble === undefined || isPast || now >= trouble.nextAt) return undefined
-    if (hasOld) this.#want(key, now)
-    return trouble.error
-  }
-
-  failed (key: string, error: Error, { hasOld }: Pick<Wish, 'hasOld'>): void {
-    const now = this.#init.clock.now()
+  failed (key: string, error: Error, { isKnown, hasOld }: Attempt): void {
     // the source is up, and says that it has no such value
     if (isAnswer(error)) {
-      this.#noteWell(now)
+      this.succeeded(key)
       return
     }
-    const { failures: before = 0, since = now } = this.#troubles.get(key) ?? {}
-    const failures = before + 1
-    putLast(this.#troubles, key, { since, failures, error, at: now, nextAt: now + pauseAfter(failures), isOld: hasOld }, MAX_REMEMBERED_FAILURES)
-    this.#row ??= { since: now, keys: new Set(), last: error }
-    this.#row.last = error
-    if (this.#row.keys.size < KEYS_IN_A_ROW) this.#row.keys.add(key)
-    if (this.#isDown(now)) this.#probeAt = Math.max(this.#probeAt, now + PROBE_PAUSE)
-    // note the key for renewal, but with 0 times: a try is not a further get
-    if (hasOld && !this.#wanted.has(key)) this.#want(key, now, 0)
-    if (hasOld && this.#old === undefined && (failures > 1 || this.#isDown(now))) {
-      this.#old = { since: Date.now() - (now - Math.min(since, this.#row.since)), reason: error }
-      this.#init.onOld(this.#old)
+    const now = this.#init.clock.now()
+    const before = this.#failureOf(key, now)
+    const kind = kindOf(isKnown, before)
+    this.#count(kind, key, error, now + OPEN_AFTER)
+    this.#count('failover', key, error, now + OPEN_AFTER)
+    const count = (before?.count ?? 0) + 1
+    const since = before?.since ?? now
+    const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
+    putLast(this.#failures, key, { count, error, since, retryAt: now + backoff, hasOld }, MAX_REMEMBERED_FAILURES)
+    if (hasOld && !this.#isOld && (count > 1 || this.#openBreaker(kind, now) !== undefined)) {
+      this.#isOld = true
+      this.#init.onOld({ since: Date.now() - (now - since), reason: error })
     }
   }
 
-  loaded (key: string): void {
-    if (this.#row === undefined && this.#troubles.size === 0 && this.#second.since === -Infinity) return
-    this.#troubles.delete(key)
-    this.#wanted.delete(key)
-    this.#noteWell(this.#init.clock.now())
-  }
-
-  /** The source has brought a value, or said that there is none. */
-  #noteWell (now: number): void {
-    if (this.#isDown(now)) this.#troubles.clear()
-    this.#row = undefined
-    this.#second.since = this.#second.nextAt = -Infinity
-    if (this.#old !== undefined && ![...this.#troubles.values()].some(({ isOld, at }) => isOld && now - at < REMEMBERED_FOR)) {
-      this.#old = undefined
-      this.#init.onOld(undefined)
+  succeeded (key: string): void {
+    this.forget(key)
+    if (this.#isOld) {
+      const now = this.#init.clock.now()
+      const isFailing = (other: string): boolean => this.#failureOf(other, now)?.hasOld === true
+      if (this.#openBreaker('known', now) !== undefined || ![...this.#failures.keys()].some(isFailing)) this.#endOld()
     }
+    if (this.#breakers.size > 0) this.#breakers.clear()
   }
 
   /** Forgets a removed key: its next load is for another value. */
   forget (key: string): void {
-    this.#troubles.delete(key)
-    this.#wanted.delete(key)
+    this.#failures.delete(key)
+    this.#refused.delete(key)
   }
 
   /** Forgets all keys, because all were removed, or may have been. */
   clear (): void {
-    this.#troubles.clear()
-    this.#wanted.clear()
+    this.#failures.clear()
+    this.#refused.clear()
   }
 
   /** Call this when the group closes or gets another loader. */
   stop (): void {
     this.clear()
-    this.#row = undefined
+    this.#breakers.clear()
     if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
-    if (this.#old !== undefined) this.#init.onOld(undefined)
-    this.#old = undefined
+    if (this.#isOld) this.#endOld()
   }
 
-  #want (key: string, now: number, times = 1): void {
-    const before = this.#wanted.get(key)
-    putLast(this.#wanted, key, { askedAt: now, times: (before?.times ?? 0) + times }, MAX_REMEMBERED_FAILURES)
-    this.#timer ??= this.#init.clock.setTimeout(this.#look, LOOK_EVERY)
+  #endOld (): void {
+    this.#isOld = false
+    this.#init.onOld(undefined)
   }
 
-  /** Loads the wanted keys that may be tried by now. */
-  readonly #look = (): void => {
-    this.#timer = undefined
+  #failureOf (key: string, now: number): Failure | undefined {
+    const failure = this.#failures.get(key)
+    return failure !== undefined && now - failure.retryAt < MEMORY ? failure : undefined
+  }
+
+  #count (kind: Kind, key: string, error: Error, opensAt: number): void {
+    const breaker = this.#breakers.get(kind) ?? { keys: new Set(), error, opensAt, probeAt: -Infinity }
+    if (breaker.keys.size < KEYS_TO_OPEN) breaker.keys.add(key)
+    this.#breakers.set(kind, { ...breaker, error, opensAt: Math.min(opensAt, breaker.opensAt) })
+  }
+
+  #openBreaker (kind: Kind, now: number): Breaker | undefined {
+    const breaker = this.#breakers.get(kind)
+    return breaker?.keys.size === KEYS_TO_OPEN && now >= breaker.opensAt ? breaker : undefined
+  }
+
+  readonly #retry = (): void => {
     const { clock, load } = this.#init
     const now = clock.now()
-    let tried = 0
-    for (const [key, wanted] of this.#wanted) {
-      const isDown = this.#isDown(now)
-      const trouble = this.#troubles.get(key)
-      const isWell = !isDown && trouble === undefined
-      const isPast = now - wanted.askedAt >= REMEMBERED_FOR
-      if (isWell || isPast) this.#wanted.delete(key)
-      if (isPast) continue
-      if (isDown && now < this.#probeAt) break
-      if (!isWell && (wanted.times === 0 || now < (trouble?.nextAt ?? now))) continue
-      wanted.times--
-      if (isDown) this.#probeAt = now + PROBE_PAUSE
-      load(key)
-      if (++tried >= (isDown ? 1 : MAX_RENEWED)) break
+    let left = MAX_RETRIES
+    for (const [key, refused] of this.#refused) {
+      const failure = this.#failureOf(key, now)
+      const breaker = this.#openBreaker(kindOf(refused.isKnown, failure), now)
+      if (refused.gets < 0 || now - refused.at >= MEMORY) this.#refused.delete(key)
+      else if (isDue(failure, breaker, now) && (refused.gets > 0 || this.#breakers.size === 0)) {
+        refused.gets--
+        if (!load(key)) continue
+        if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
+        if (--left === 0) break
+      }
     }
-    if (this.#wanted.size > 0) this.#timer ??= clock.setTimeout(this.#look, LOOK_EVERY)
+    this.#timer = this.#refused.size > 0 ? clock.setTimeout(this.#retry, RETRY_INTERVAL) : undefined
   }
 }
 
-function pauseAfter (failures: number): number {
-  return failures <= FREE_TRIES ? 0 : Math.min(LONGEST_PAUSE, FIRST_PAUSE * 2 ** (failures - FREE_TRIES - 1))
+function kindOf (isKnown: boolean, failure: Failure | undefined): Kind {
+  if (failure !== undefined && failure.count > FREE_TRIES) return 'failing'
+  if (!isKnown) return 'new'
+  return failure === undefined ? 'known' : 'retried'
+}
+
+/** Whether neither the key's back-off nor an open breaker holds a load back. */
+function isDue (failure: Failure | undefined, breaker: Breaker | undefined, now: number): boolean {
+  return now >= Math.max(failure?.retryAt ?? now, breaker?.probeAt ?? now)
 }

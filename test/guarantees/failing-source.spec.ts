@@ -1,0 +1,216 @@
+// A source that fails: how often it is asked, when values are fresh again, and what the log says.
+
+import { expect } from 'chai'
+import { seeded } from '../support/seeds.js'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, eventually, sleep } from '../support/virtual-time.js'
+import type { Group, GroupOptions } from '../../src/index.js'
+
+const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
+const STALE_WHILE_REVALIDATE = { ttl: 1_000, staleWhileRevalidate: 600_000 }
+const STALE_IF_ERROR = { ttl: 1_000, staleIfError: 600_000 }
+
+/** Has rows whose keys begin with k, and throws for others, as findUniqueOrThrow does. */
+class Database {
+  queries = 0
+  state: 'up' | 'down' | 'hanging' = 'up'
+  version = 1
+  readonly deleted = new Set<string>()
+
+  readonly load = async (key: string): Promise<string> => {
+    this.queries++
+    if (this.state === 'hanging') await new Promise(() => {})
+    if (this.state === 'down') throw new Error('the database is down')
+    if (!key.startsWith('k') || this.deleted.has(key)) throw new Error(`no row ${key}`)
+    return `${key}, version ${this.version}`
+  }
+}
+
+/** Gets a key at each group every `interval` ms for `ms`, and ignores the outcomes. @returns the number of gets */
+async function traffic (groups: Array<Group<string>>, nextKey: () => string, ms: number, interval: number): Promise<number> {
+  let gets = 0
+  for (let time = 0; time < ms; time += interval) {
+    void Promise.allSettled(groups.map(group => group.get(nextKey())))
+    gets += groups.length
+    await sleep(interval)
+  }
+  return gets
+}
+
+function randomOf (keys: string[]): () => string {
+  const random = seeded(7)
+  return () => keys[Math.floor(random() * keys.length)] as string
+}
+
+describe('a source that is down', () => {
+  useVirtualTime()
+
+  const cases: Array<[string, GroupOptions<string>]> = [
+    ['without old values', {}], ['with staleWhileRevalidate', STALE_WHILE_REVALIDATE], ['with staleIfError', STALE_IF_ERROR]
+  ]
+  for (const [what, options] of cases) {
+    it(`[long] gets at most a tenth of the queries, and values are fresh a second after its return, ${what}`, async () => {
+      const [database, keys] = [new Database(), keysOf(1_000)]
+      const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load, ...options })
+      if (options.ttl !== undefined) await a.getMany(keys)
+      await sleep(1_000)
+      Object.assign(database, { state: 'down', version: 2, queries: 0 })
+      const nextKey = randomOf(keys)
+      const gets = await traffic([a, b, c], nextKey, 60_000, 10)
+      expect(database.queries).to.be.within(1, gets / 10)
+      database.state = 'up'
+      await traffic([a, b, c], nextKey, 1_000, 10)
+      expect(await b.getMany(keys)).to.deep.equal(keys.map(key => `${key}, version 2`))
+    })
+  }
+
+  it('[long] gets at most a tenth of the queries when it never answers', async () => {
+    const database = Object.assign(new Database(), { state: 'hanging' })
+    const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load })
+    const gets = await traffic([a, b, c], randomOf(keysOf(1_000)), 60_000, 10)
+    expect(database.queries).to.be.within(1, gets / 10)
+  })
+
+  it('is asked for one key with growing back-off, and the value is fresh a second after its return', async () => {
+    const database = new Database()
+    const { a } = await (await sharedCluster('a')).group({ load: database.load, ...STALE_WHILE_REVALIDATE })
+    await a.get('k')
+    await sleep(1_000)
+    Object.assign(database, { state: 'down', version: 2, queries: 0 })
+    await traffic([a], () => 'k', 3_000, 10)
+    expect(database.queries).to.be.within(5, 9)
+    database.state = 'up'
+    await sleep(1_000)
+    expect(a.peek('k')).to.equal('k, version 2')
+  })
+
+  it('is never asked more often than the cache is', async () => {
+    const database = new Database()
+    const { a } = await (await sharedCluster('a')).group({ load: database.load, ...STALE_WHILE_REVALIDATE })
+    await a.get('k')
+    await sleep(1_000)
+    Object.assign(database, { state: 'down', queries: 0 })
+    const gets = await traffic([a], () => 'k', 60, 10)
+    await sleep(61_000)
+    expect(database.queries).to.be.within(4, gets)
+  })
+
+  it('is not assumed after a 404, which no other member tries again', async () => {
+    let queries = 0
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ load: () => { queries++; throw Object.assign(new Error('no product'), { status: 404 }) } })
+    for (let i = 0; i < 10; i++) await rejection(a.get(cluster.key('b')))
+    expect(queries).to.equal(10)
+  })
+})
+
+describe('requests for rows that do not exist', () => {
+  useVirtualTime()
+
+  const crawlers: Record<string, (nth: number) => string> = {
+    'new ids': nth => `missing ${nth}`,
+    'the same ids': nth => `missing ${nth % 30}`
+  }
+  for (const [ids, keyOf] of Object.entries(crawlers)) {
+    for (const options of [STALE_WHILE_REVALIDATE, STALE_IF_ERROR, { ttl: 1_000 }]) {
+      it(`do not delay the renewal of another key, even one that has just failed: ${ids}, ${Object.keys(options).join(' and ')}`, async () => {
+        const database = new Database()
+        const { a } = await (await sharedCluster('a')).group({ load: database.load, ...options })
+        await a.get('k7')
+        let nth = 0
+        const crawling = traffic([a], () => keyOf(nth++), 6_000, 20)
+        await sleep(3_000)
+        database.deleted.add('k7')
+        await Promise.allSettled([a.get('k7'), sleep()])
+        database.deleted.delete('k7')
+        database.version = 2
+        const isFresh = async (): Promise<boolean> => await a.get('k7') === 'k7, version 2'
+        expect(await duration(eventually(isFresh))).to.be.at.most(20)
+        await crawling
+      })
+    }
+  }
+
+  it('do not delay the renewal of other keys when the rows were cached, and then deleted', async () => {
+    const [database, keys] = [new Database(), keysOf(40)]
+    const { a } = await (await sharedCluster('a')).group({ load: database.load, ...STALE_IF_ERROR })
+    await a.getMany(keys)
+    for (const key of keys.slice(10)) database.deleted.add(key)
+    await traffic([a], randomOf(keys), 5_000, 20)
+    const crawling = traffic([a], randomOf(keys.slice(10)), 3_000, 20)
+    await sleep(2_000)
+    database.version = 2
+    expect(await a.getMany(keysOf(10))).to.deep.equal(keysOf(10).map(key => `${key}, version 2`))
+    await crawling
+  })
+
+  it('do not keep a new key from being loaded, nor a row that has just been inserted', async () => {
+    const database = new Database()
+    const { a } = await (await sharedCluster('a')).group({ load: database.load })
+    database.deleted.add('k1')
+    await rejection(a.get('k1'))
+    let nth = 0
+    await traffic([a], () => `missing ${nth++}`, 1_000, 10)
+    database.deleted.clear()
+    expect(await a.getMany(['k1', 'k2'])).to.deep.equal(['k1, version 1', 'k2, version 1'])
+  })
+})
+
+describe('the log', () => {
+  useVirtualTime()
+
+  /** A member that has loaded ten new keys a second for a while. */
+  async function start (options: GroupOptions<string> = {}): Promise<{ database: Database, group: Group<string>, lines: string[], run: (ms: number) => Promise<number> }> {
+    const [database, lines] = [new Database(), [] as string[]]
+    const note = (line: string): void => { lines.push(line) }
+    const log = { info: note, warn: note }
+    const { a: group } = await (await startCluster(['a'], { log })).group({ load: database.load, ...options })
+    let nth = 0
+    const run = (ms: number): Promise<number> => traffic([group], () => `k${nth++}`, ms, 100)
+    await run(20_000)
+    return { database, group, lines, run }
+  }
+
+  it('reports an outage within seconds, and its end', async () => {
+    const { database, lines, run } = await start()
+    database.state = 'down'
+    await run(10_000)
+    expect(lines.join()).to.match(/fails for every key: the database is down/)
+    database.state = 'up'
+    await run(60_000)
+    expect(lines.at(-1)).to.match(/is well again/)
+  })
+
+  it('reports loads that do not end', async () => {
+    const { database, lines, run } = await start()
+    database.state = 'hanging'
+    await run(10_000)
+    expect(lines.join()).to.match(/has brought no value for .*, and callers wait/)
+  })
+
+  it('does not report a few bad rows among many hits', async () => {
+    const { group, lines } = await start()
+    for (let second = 0; second < 30; second++) {
+      for (let i = 0; i < 10; i++) await group.getMany(keysOf(100))
+      await rejection(group.get(`missing ${second % 10}`))
+      await sleep(1_000)
+    }
+    expect(lines).to.deep.equal([])
+  })
+
+  it('does not report a burst of slow loads after a quiet time', async () => {
+    const { database, group, lines } = await start()
+    await sleep(300_000)
+    database.state = 'hanging'
+    await rejection(group.getMany(keysOf(1_000).slice(-20), { timeout: 4_000 }))
+    expect(lines).to.deep.equal([])
+  })
+
+  it('reports a group that reloads what it has just evicted', async () => {
+    const { group, lines } = await start({ maxBytes: 10_000 })
+    expect(lines).to.deep.equal([])
+    await traffic([group], randomOf(keysOf(300)), 40_000, 50)
+    expect(lines.join()).to.match(/has too little memory/)
+  })
+})
