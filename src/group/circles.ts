@@ -38,7 +38,7 @@ export class CircleWatch {
   }
 }
 
-const current = new AsyncLocalStorage<Load>()
+const current = new AsyncLocalStorage<Load | undefined>()
 /** Maps the name of a key to its watched loads in this process. While the map is empty, no get is traced to a load. */
 export const running = new Map<string, Set<Load>>()
 
@@ -56,8 +56,8 @@ export function beginLoad (places: readonly Place[]): Load {
   return load
 }
 
-/** Runs `work` in the load's context, so that its gets count as waits of the load. */
-export function runIn<R> (load: Load, work: () => R): R {
+/** Runs `work` in the load's context, so that its gets count as waits of that load, and of no other. */
+export function runIn<R> (load: Load | undefined, work: () => R): R {
   return current.run(load, work)
 }
 

@@ -19,12 +19,11 @@ import type { GroupMemory } from '../cache/group-memory.js'
 import type { Clock, Timer } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { Flight } from '../flight/flights.js'
-import type { LoadContext } from '../interface/group.js'
 import type { ClaimId, Settlement } from '../wire/messages.js'
 import type { Removal } from '../wire/removal.js'
 import type { Encoder } from './encoder.js'
 import type { Said } from './load-run.js'
-import type { Loaded, LocalLoader } from './local-loader.js'
+import type { Loaded, LocalLoader, Make } from './local-loader.js'
 import type { Old } from './other-loaders.js'
 import type { OwnLoads } from './own-loads.js'
 import type { Peers } from './peers.js'
@@ -61,8 +60,6 @@ const OLD_IN_CLAIM = { minor: 2 } as const
 
 /** How often a member asks again for a claim whose answer was lost, in order to give the claim back. */
 const GIVE_BACK_TRIES = 5
-
-type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 
 /** Counts the claims that this process has asked for, to number them. */
 let claimsAsked = 0

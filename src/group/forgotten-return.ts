@@ -1,15 +1,12 @@
 // Warns of a loader without a `return`. Its undefined is cached like any other value, so only the application's users would notice.
 
-import { show, warningOf } from '../errors.js'
-
-/** Groups that were already warned. */
-const warned = new Set<string>()
+import { warnOnce } from './warn-once.js'
 
 /** Call this when a function of the application has returned undefined. It warns once per group, if the function never returns anything. */
 export function warnOfForgottenReturn (group: string, load: (...args: never[]) => unknown): void {
-  if (warned.has(group) || !lacksReturn(Function.prototype.toString.call(load))) return
-  warned.add(group)
-  process.emitWarning(`the loader of group ${show(group)} has no \`return\`, so each of its values is undefined. If that is meant, write \`return undefined\``, warningOf('GROUPCACHE_NO_RETURN'))
+  if (!lacksReturn(Function.prototype.toString.call(load))) return
+  const problem = 'has no `return`, so each of its values is undefined. If that is meant, write `return undefined`'
+  warnOnce('GROUPCACHE_NO_RETURN', group, problem)
 }
 
 /** Judges by the function's source text. A bound or built-in function has no source, and is assumed to return something. */

@@ -1,7 +1,6 @@
 // One run of a loader: the context that the loader gets, and the ttl and tags that it sets.
 
-import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
-import { show } from '../errors.js'
+import { TimeoutError } from '@libp2p/interface'
 import { outside } from '../outside.js'
 import { lifetime, tagsOption } from '../validation.js'
 import type { Clock } from '../clock.js'
@@ -121,14 +120,10 @@ export class ContextOfMany extends WithSignal implements ManyContext {
   readonly setTtl: ManyContext['setTtl']
   readonly setTags: ManyContext['setTags']
 
-  constructor (run: LoadRun, said: ReadonlyMap<string, Said>) {
+  /** @param saidOf - returns undefined for a key that was not asked for */
+  constructor (run: LoadRun, saidOf: (key: unknown) => Said | undefined) {
     super(run)
-    const about = (what: string, key: string): Said => {
-      const found = said.get(key)
-      if (found === undefined) throw new InvalidParametersError(`${what}: expected one of the ${said.size} keys that were asked for, got ${show(key)}`)
-      return found
-    }
-    this.setTtl = (key, ms) => { about('setTtl', key).ttl = lifetime('setTtl', ms) }
-    this.setTags = (key, tags) => { about('setTags', key).tags = tagsOption('setTags', tags) }
+    this.setTtl = (key, ms) => { (saidOf(key) ?? {}).ttl = lifetime('setTtl', ms) }
+    this.setTags = (key, tags) => { (saidOf(key) ?? {}).tags = tagsOption('setTags', tags) }
   }
 }

@@ -2,6 +2,7 @@
 // Whatever it does, the outcome is an encoded value or one typed error.
 
 import { TimeoutError } from '@libp2p/interface'
+import { AsyncResource } from 'node:async_hooks'
 import { isMap, isNativeError } from 'node:util/types'
 import { nextRound as inNextRound, untilNextRound, within } from '../clock.js'
 import { FEW_KEYS, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
@@ -14,12 +15,14 @@ import { warnOfForgottenReturn } from './forgotten-return.js'
 import { LoadQueue, Waiting } from './load-queue.js'
 import { Context, ContextOfMany, LoadRun } from './load-run.js'
 import { LoadTimes } from './usage.js'
+import { warnOnce } from './warn-once.js'
 import type { Content } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { LoadContext, Many } from '../interface/group.js'
 import type { LoadOutcome, Observer, LoadTrace } from '../tracing.js'
 import type { Encoder } from './encoder.js'
+import type { Work } from './load-queue.js'
 import type { Said } from './load-run.js'
 import type { GroupSettings } from './settings.js'
 
@@ -85,11 +88,30 @@ class Expected {
 }
 
 /** Keys that are wanted at about the same time, and go into one call of the loader. */
-class Gathering {
-  readonly wanted = new Map<string, Waiting<Loaded>>()
+interface Gathering<V> {
+  readonly wanted: Map<string, Waiting<Loaded>>
   /** Aborts when none of the keys is wanted any more. */
-  readonly callers = new Cancellation()
+  readonly callers: Cancellation
+  /** The group's `loadMany` when the first key came. It is called if the group has none by then. */
+  readonly loadMany: LoadMany<V>
+  /** How many more probes may fail. Shared by the whole group until a call for these keys has succeeded. */
+  probes: { left: number }
 }
+
+type LoadMany<V> = NonNullable<GroupSettings<V>['loadMany']>
+/** The application's function for the value of one key. */
+export type Make<V> = (context: LoadContext<V>) => V | Promise<V>
+type Previous<V> = () => LoadContext<V>['previous']
+type LoaderSource = GroupSettings<unknown>['source']
+
+/**
+ * When `loadMany` throws, single keys are tried as probes, to tell a bad key from a source that is down. So many may
+ * fail in a row: at first, and after a call of the same batch has succeeded.
+ */
+const FIRST_PROBES = 5
+const LATER_PROBES = 32
+/** Once those are used up, a source that stays down gets one probe for this many keys. */
+const KEYS_PER_PROBE = 50
 
 export class LocalLoader<V> {
   readonly counts: LoadCounts = { loads: 0, loadErrors: 0 }
@@ -97,12 +119,13 @@ export class LocalLoader<V> {
   readonly #init: LocalLoaderInit<V>
   readonly #queue: LoadQueue<Loaded>
   /** Queues the calls of `loadMany`. */
-  readonly #calls: LoadQueue<void>
+  readonly #calls: LoadQueue<boolean>
   readonly #breather: Breather
   readonly #watch = new CircleWatch()
   /** The gathering that still accepts keys, because its call has not begun. */
-  #gathering: Gathering | undefined
+  #gathering: Gathering<V> | undefined
   #gatherings = 0
+  readonly #probes = { left: FIRST_PROBES }
   /** The keys that are being sought at former owners, and that the next gathering waits for. */
   #expected = new Expected()
 
@@ -130,23 +153,37 @@ export class LocalLoader<V> {
   }
 
   /** @param previous - see {@link run} @returns undefined, without a promise, in a group without a loader @throws LoadError | CodecError | ValueTooLargeError | OverloadedError */
-  load (key: string, caller: Abortable, previous?: () => LoadContext<V>['previous']): Promise<Loaded> | undefined {
+  load (key: string, caller: Abortable, previous?: Previous<V>): Promise<Loaded> | undefined {
     const { load, loadMany, source } = this.#init.settings
-    if (loadMany !== undefined) return this.#gather(key, caller)
-    return load === undefined ? undefined : this.run(key, caller, context => load(key, context), {}, previous, source)
+    if (loadMany !== undefined) return this.#gather(key, caller, loadMany)
+    if (load === undefined) return undefined
+    const work = this.#work(key, context => load(key, context), {}, previous, source)
+    return this.#queue.run(key, caller, outsideButTraced(work))
   }
 
-  /** Queues and runs `make`, the application's function for the value of a key. @param said - the ttl and tags that apply unless `make` sets others @param previous - called when the turn of `make` comes @param source - the function as the application wrote it, if `make` wraps it @throws as {@link load} */
-  run (key: string, caller: Abortable, make: (context: LoadContext<V>) => V | Promise<V>, said: Said = {}, previous?: () => LoadContext<V>['previous'], source?: (...args: never[]) => unknown): Promise<Loaded> {
-    const work = (callers: Abortable): Promise<Loaded> => this.#run(key, callers, make, { ...said }, previous?.() ?? this.#init.previous(key), source)
-    return this.#queue.run(key, caller, outsideButTraced(this.#traced(work, { group: this.#init.group, key })))
+  /**
+   * Queues a caller's closure for the value of a key, and runs it in the current async context.
+   *
+   * @param said - the ttl and tags that apply unless `make` sets others
+   * @param previous - called when the turn of `make` comes
+   * @throws as {@link load}
+   */
+  run (key: string, caller: Abortable, make: Make<V>, said: Said, previous: Previous<V>): Promise<Loaded> {
+    return this.#queue.run(key, caller, AsyncResource.bind(this.#work(key, make, said, previous)))
   }
 
-  #traced<T> (work: (callers: Abortable) => Promise<T>, load: Omit<LoadTrace, 'isOwner'>): (callers: Abortable) => Promise<T> {
+  /** @param source - the function as the application wrote it, if `make` wraps it */
+  #work (key: string, make: Make<V>, said: Said, previous?: Previous<V>, source?: LoaderSource): Work<Loaded> {
+    const { group, previous: own } = this.#init
+    const work: Work<Loaded> = callers => this.#run(key, callers, make, { ...said }, previous?.() ?? own(key), source)
+    return this.#traced(work, { group, key })
+  }
+
+  #traced<T> (work: Work<T>, load: Omit<LoadTrace, 'isOwner'>): Work<T> {
     return LOAD.start.hasSubscribers ? callers => traced(LOAD, () => work(callers), { ...load, isOwner: this.#init.isOwner(load.key) }) : work
   }
 
-  async #run (key: string, callers: Abortable, make: (context: LoadContext<V>) => V | Promise<V>, said: Said, previous: LoadContext<V>['previous'], source?: (...args: never[]) => unknown): Promise<Loaded> {
+  async #run (key: string, callers: Abortable, make: Make<V>, said: Said, previous: LoadContext<V>['previous'], source: LoaderSource): Promise<Loaded> {
     const run = new LoadRun()
     const ended = this.#begin([key], run)
     try {
@@ -166,9 +203,9 @@ export class LocalLoader<V> {
   // ---- one call for many keys ----
 
   /** Adds the key to the next call of `loadMany`. The call does not wait unless further keys keep coming. */
-  #gather (key: string, caller: Abortable): Promise<Loaded> {
+  #gather (key: string, caller: Abortable, loadMany: LoadMany<V>): Promise<Loaded> {
     let gathering = this.#gathering
-    if (gathering === undefined || (gathering.wanted.size >= this.#init.settings.maxBatch && !gathering.wanted.has(key))) gathering = this.#startGathering(key)
+    if (gathering === undefined || (gathering.wanted.size >= this.#init.settings.maxBatch && !gathering.wanted.has(key))) gathering = this.#startGathering(key, loadMany)
     const { wanted, callers } = gathering
     const waiting = wanted.get(key) ?? new Waiting<Loaded>()
     wanted.set(key, waiting)
@@ -181,12 +218,17 @@ export class LocalLoader<V> {
     })
   }
 
-  #startGathering (key: string): Gathering {
-    const gathering = this.#gathering = new Gathering()
-    const { loadMany } = this.#init.settings
+  #startGathering (key: string, loadMany: LoadMany<V>): Gathering<V> {
+    const probes = this.#probes
+    const gathering: Gathering<V> = { wanted: new Map(), callers: new Cancellation(), loadMany, probes }
+    this.#gathering = gathering
     const call = outsideButTraced((callers: Abortable) => {
+      const { group, clock, settings } = this.#init
+      const keys = [...gathering.wanted.keys()]
+      const deadline = clock.now() + settings.loadTimeout
       this.#close(gathering)
-      return this.#traced(callers => this.#callMany(gathering, callers, loadMany), { group: this.#init.group, key, keys: [...gathering.wanted.keys()] })(callers)
+      probes.left = Math.min(FIRST_PROBES, probes.left + keys.length / KEYS_PER_PROBE)
+      return this.#traced(() => this.#loadOrSplit(gathering, keys, deadline), { group, key, keys })(callers)
     })
     this.#gathered(gathering).then(() => gathering.wanted.size === 0 ? undefined : this.#calls.run(`${++this.#gatherings}`, gathering.callers, call)).catch((err: unknown) => {
       this.#close(gathering)
@@ -196,7 +238,7 @@ export class LocalLoader<V> {
   }
 
   /** Resolves when no more keys come. */
-  async #gathered ({ wanted }: Gathering): Promise<void> {
+  async #gathered ({ wanted }: Gathering<V>): Promise<void> {
     const [begin, gets] = [this.#init.clock.now(), this.#init.gets()]
     await untilNextRound(this.#init.clock)
     await this.#quiet(() => wanted.size + this.#expected.asked, begin, gets)
@@ -226,44 +268,83 @@ export class LocalLoader<V> {
     return waiting === undefined ? 0 : QUIET_ROUNDS + waiting
   }
 
-  #close (gathering: Gathering): void {
+  #close (gathering: Gathering<V>): void {
     if (this.#gathering === gathering) this.#gathering = undefined
   }
 
-  /** @param gatheredFor - the `loadMany` that the group had when the first key came. It is called if the group was replaced by one without */
-  async #callMany ({ wanted }: Gathering, callers: Abortable, gatheredFor: GroupSettings<V>['loadMany']): Promise<void> {
-    const { loadMany = gatheredFor } = this.#init.settings
-    const keys = [...wanted.keys()]
-    // all callers have left in the meantime
-    if (keys.length === 0) return
+  /**
+   * Calls `loadMany`. If it throws, and a single key then loads, the source is up and some key is to blame. Then both
+   * halves of the other keys are loaded in the same way, so that only the keys fail that also fail alone.
+   *
+   * @param deadline - no retry begins after this time
+   * @returns whether the first call returned
+   */
+  async #loadOrSplit (gathering: Gathering<V>, keys: string[], deadline: number): Promise<boolean> {
+    const { group, clock, random } = this.#init
+    const rest = keys.filter(key => gathering.wanted.has(key))
+    if (rest.length === 0) return false
+    const failure = await this.#callMany(gathering, rest)
+    if (failure === undefined) {
+      this.#probes.left = FIRST_PROBES
+      gathering.probes = { left: LATER_PROBES }
+      return true
+    }
+    const mayRetry = (): boolean => keys.length > 1 && rest.length > 0 && failure.isThrown && clock.now() < deadline
+    const retry = (from: number, count: number): Promise<boolean> =>
+      this.#loadOrSplit(gathering, rest.splice(from, count), deadline)
+    let isUp = false
+    while (!isUp && gathering.probes.left > 0 && mayRetry()) {
+      isUp = await retry(Math.floor(random() * rest.length), 1)
+      if (!isUp) gathering.probes.left--
+    }
+    const half = Math.ceil(rest.length / 2)
+    while (isUp && mayRetry()) await retry(0, half)
+    for (const key of rest) gathering.wanted.get(key)?.fail(new LoadError({ group, key, cause: failure.cause }))
+    return false
+  }
+
+  /** Calls `loadMany` once, and settles the keys. @returns why the call failed as a whole, if it did */
+  async #callMany (gathering: Gathering<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
+    const { group, settings: { loadMany = gathering.loadMany } } = this.#init
     const run = new LoadRun()
-    const said = new Map(keys.map(key => [key, {}]))
-    const context = new ContextOfMany(run, said)
+    const said = new Map<string, Said>(keys.map(key => [key, {}]))
+    const saidOf = (key: unknown): Said | undefined => {
+      const found = said.get(keyOf(key))
+      if (found === undefined) {
+        warnOnce('GROUPCACHE_UNASKED_KEY', group, `returned the key ${show(key)}, which was not asked for`)
+      }
+      return found
+    }
+    const context = new ContextOfMany(run, saidOf)
     const ended = this.#begin(keys, run)
+    let values: ReadonlyArray<V | Error>
+    let hasReturned = false
+    try {
+      const many = await this.#settle(keys, run, () => loadMany([...keys], context), gathering.callers)
+      hasReturned = true
+      values = valuesOf(many, keys, saidOf)
+    } catch (cause) {
+      ended(cause ?? new Error(String(cause)))
+      return { cause, isThrown: !hasReturned && run.abortedWith === undefined }
+    }
     let failure: unknown
     let brought = 0
-    try {
-      const many = await this.#settle(keys, run, () => (loadMany as NonNullable<typeof loadMany>)([...keys], context), callers)
-      const valueOf = readerOf(many, keys)
-      for (const [i, key] of keys.entries()) {
-        const waiting = wanted.get(key)
-        if (waiting === undefined) continue
-        try {
-          const value = valueOf(key, i)
-          if (isError(value)) throw new LoadError({ group: this.#init.group, key, cause: value })
-          if (this.#breather.isDue) await this.#breather.breath()
-          waiting.begin(this.#encode(key, value, said.get(key) ?? {}, run, keys.length))
-          brought++
-        } catch (err) {
-          failure = err
-          waiting.fail(err)
-        }
+    for (const [i, key] of keys.entries()) {
+      const waiting = gathering.wanted.get(key)
+      if (waiting === undefined) continue
+      try {
+        const value = values[i] as V | Error
+        if (isError(value)) throw new LoadError({ group, key, cause: value })
+        if (this.#breather.isDue) await this.#breather.breath()
+        waiting.begin(this.#encode(key, value, said.get(key) ?? {}, run, keys.length))
+        brought++
+      } catch (err) {
+        failure = err
+        waiting.fail(err)
       }
-    } catch (cause) {
-      failure = cause
-      for (const [key, waiting] of wanted) waiting.fail(new LoadError({ group: this.#init.group, key, cause }))
     }
     ended(failure, brought)
+    return undefined
   }
 
   // ---- both ----
@@ -272,7 +353,7 @@ export class LocalLoader<V> {
     const { cluster, group, clock, settings: { loadTimeout } } = this.#init
     const load = this.#watch.isOn ? beginLoad(keys.map(key => ({ cluster, group, key }))) : undefined
     try {
-      return await run.settle(load === undefined ? work : () => runIn(load, work), callers, clock, loadTimeout)
+      return await run.settle(() => runIn(load, work), callers, clock, loadTimeout)
     } finally {
       if (load !== undefined) endLoad(load)
       this.#watch.ended(load, run.abortedWith instanceof TimeoutError)
@@ -329,20 +410,22 @@ function isError (value: unknown): value is Error {
   return value instanceof Error || isNativeError(value)
 }
 
-/** Returns a function that finds each key's value in the result of `loadMany`. @throws TypeError when the result does not match the keys */
-function readerOf<V> (many: Many<V>, keys: readonly string[]): (key: string, index: number) => V | Error {
+/** Converts a key as `loadMany` names it. Numeric ids of rows stand for their decimal form. */
+function keyOf (key: unknown): string {
+  if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return String(key)
+  throw new TypeError(`loadMany: expected keys that are strings or numbers, got ${show(key)}`)
+}
+
+/** Lists the result of `loadMany` in the order of the keys. @throws TypeError when it has another form */
+function valuesOf<V> (many: Many<V>, keys: string[], check: (key: unknown) => unknown): ReadonlyArray<V | Error> {
   if (Array.isArray(many)) {
-    const values = many as ReadonlyArray<V | Error>
-    if (values.length !== keys.length) throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${values.length}`)
-    return (_, index) => values[index] as V | Error
+    if (many.length === keys.length) return many as ReadonlyArray<V | Error>
+    throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
   }
   if (!isMap(many)) throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
-  const values = many
-  const wanted = new Set<unknown>(keys)
-  for (const key of values.keys()) {
-    if (!wanted.has(key)) throw new TypeError(`loadMany: expected a Map with the keys that were asked for, which are strings, got the ${typeof key} ${show(key)}`)
-  }
-  return key => values.get(key) as V | Error
+  const values = new Map<string, unknown>()
+  for (const [key, value] of many) if (check(key) !== undefined) values.set(String(key), value)
+  return keys.map(key => values.get(key) as V | Error)
 }
 
 // Lets the event loop run between two large values. Each value is encoded synchronously, so loads that end together would be encoded

@@ -63,11 +63,11 @@ export interface Attempt {
 type Kind = 'known' | 'retried' | 'new' | 'failing' | 'failover'
 
 interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: number }
-interface Failure { count: number, error: Error, since: number, retryAt: number, hasOld: boolean }
+interface FailedKey { count: number, error: Error, since: number, retryAt: number, hasOld: boolean }
 
 export class Source {
   readonly #init: SourceInit
-  readonly #failures = new Map<string, Failure>()
+  readonly #failures = new Map<string, FailedKey>()
   /** Holds only the failures since the last success. */
   readonly #breakers = new Map<Kind, Breaker>()
   /** The keys to retry in the background: once for each refused get, and once more after a success. */
@@ -155,7 +155,7 @@ export class Source {
     this.#init.onOld(undefined)
   }
 
-  #failureOf (key: string, now: number): Failure | undefined {
+  #failureOf (key: string, now: number): FailedKey | undefined {
     const failure = this.#failures.get(key)
     return failure !== undefined && now - failure.retryAt < MEMORY ? failure : undefined
   }
@@ -190,13 +190,13 @@ export class Source {
   }
 }
 
-function kindOf (isKnown: boolean, failure: Failure | undefined): Kind {
+function kindOf (isKnown: boolean, failure: FailedKey | undefined): Kind {
   if (failure !== undefined && failure.count > FREE_TRIES) return 'failing'
   if (!isKnown) return 'new'
   return failure === undefined ? 'known' : 'retried'
 }
 
 /** Whether neither the key's back-off nor an open breaker holds a load back. */
-function isDue (failure: Failure | undefined, breaker: Breaker | undefined, now: number): boolean {
+function isDue (failure: FailedKey | undefined, breaker: Breaker | undefined, now: number): boolean {
   return now >= Math.max(failure?.retryAt ?? now, breaker?.probeAt ?? now)
 }

@@ -63,10 +63,10 @@ export interface LoadContext<V = unknown> {
 export interface ManyContext {
   /** Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops. */
   readonly signal: AbortSignal
-  /** As {@link LoadContext.setTtl}, for one of the keys. @throws InvalidParametersError for a key that was not asked for */
-  setTtl (this: void, key: string, ttl: Duration): void
-  /** As {@link LoadContext.setTags}, for one of the keys. @throws InvalidParametersError for a key that was not asked for */
-  setTags (this: void, key: string, tags: readonly string[]): void
+  /** As {@link LoadContext.setTtl}, for one of the keys. A key that was not asked for is ignored. */
+  setTtl (this: void, key: string | number, ttl: Duration): void
+  /** As {@link LoadContext.setTags}, for one of the keys. A key that was not asked for is ignored. */
+  setTags (this: void, key: string | number, tags: readonly string[]): void
 }
 
 /** The result of `loadMany`: a Map by key, in which a missing key has the value undefined, or an array in the order of the keys. An Error fails only its own key. */
@@ -111,7 +111,10 @@ export interface GroupOptions<V> {
   // any: with LoadContext<V>, TypeScript would not infer V from the function's return type
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
   load? (key: string, context: LoadContext<any>): V | Promise<V>
-  /** Alternative to `load`: one call loads all keys that any members want at about the same time. */
+  /**
+   * Alternative to `load`: one call loads all keys that any members want at about the same time. If it throws, the
+   * keys are tried again in smaller calls, so that a bad key fails alone.
+   */
   loadMany? (keys: readonly string[], context: ManyContext): Many<V> | Promise<Many<V>>
   /** The most keys of one call of `loadMany`. @default 1_000 */
   maxBatch?: number | undefined
@@ -259,6 +262,7 @@ export interface Group<V, Absent = never> {
   /**
    * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process. The other callers wait for
    * that value; if the load fails, the next caller's `load` runs. A hit costs what `get` costs. Meant for groups without a loader.
+   * `load` runs in its caller's async context, so it must not return rows that an open transaction has changed.
    *
    * ```ts
    * const rates = cache.group('rates', { ttl: 60_000 })

@@ -4,7 +4,9 @@ import { ROOT_CONTEXT, context, createContextKey } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { expect } from 'chai'
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { setImmediate } from 'node:timers/promises'
 import { createTestCluster } from '../../src/testing/index.js'
+import { until } from '../support/until.js'
 import type { TestCluster } from '../../src/testing/index.js'
 
 describe('the async context of a caller', () => {
@@ -22,6 +24,17 @@ describe('the async context of a caller', () => {
     const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
     await Promise.all(keys.map(async key => { await request.run(`get ${key}`, () => group?.get(key)) }))
     expect(keys.map(key => [key, seen.has(key), seen.get(key)])).to.deep.equal(keys.map(key => [key, true, undefined]))
+  })
+
+  it('is that of its getOrSet closure, at any owner, behind others in the queue, and in a renewal', async () => {
+    const [group] = cluster.group<unknown>('closures', { maxConcurrentLoads: 1, ttl: 1_000, staleWhileRevalidate: 60_000 })
+    const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
+    const read = async (): Promise<unknown> => { await setImmediate(); return request.getStore() }
+    const getAll = (tenant: string): Promise<unknown[]> =>
+      Promise.all(keys.map(async key => request.run(`${tenant} ${key}`, () => group?.getOrSet(key, read))))
+    expect(await getAll('first')).to.deep.equal(keys.map(key => `first ${key}`))
+    cluster.clock.advance(1_000)
+    await until(async () => (await getAll('second')).every((value, i) => value === `second ${keys[i]}`))
   })
 
   it('stays with the caller itself', async () => {

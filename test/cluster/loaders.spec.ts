@@ -71,9 +71,8 @@ describe('a cluster\'s loaders', () => {
       ['too few values', keys => keys.slice(1), /expected 1 values? in the order of the keys, got 0/],
       ['too many values', keys => [...keys, 'more'], /expected 1 values? in the order of the keys, got 2/],
       ['a plain object', keys => Object.fromEntries(keys.map(key => [key, key])), /expected a Map by key, or an array.*got \[object Object\]/],
-      ['a Map by number', () => new Map([[42, 'x']]), /keys that were asked for, which are strings, got the number 42/],
-      ['nothing', () => undefined, /expected a Map by key, or an array.*got undefined/],
-      ['a ttl for another key', (keys, { setTtl }) => { setTtl('another', 5); return keys }, /setTtl: expected one of the 1 keys that were asked for, got "another"/]
+      ['a Map by object', () => new Map([[{ id: 42 }, 'x']]), /expected keys that are strings or numbers, got /],
+      ['nothing', () => undefined, /expected a Map by key, or an array.*got undefined/]
     ]
     for (const [what, loadMany, message] of wrong) {
       it(`are told what is wrong with ${what}`, async () => {

@@ -1,0 +1,158 @@
+// Which keys share a call of loadMany, and why one of them cannot fail the others.
+
+import { expect } from 'chai'
+import { setImmediate } from 'node:timers/promises'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
+import type { Group } from '../../src/index.js'
+
+const idsOf = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => String(from + i))
+
+/** Behaves like `where id = any($1)` on an integer column. */
+class Database {
+  readonly calls: Array<readonly string[]> = []
+  isDown = false
+
+  readonly loadMany = (ids: readonly string[]): Map<string, string> => {
+    this.calls.push(ids)
+    if (this.isDown) throw new Error('the database is down')
+    const odd = ids.find(id => !/^\d+$/.test(id))
+    if (odd !== undefined) throw new Error(`invalid integer: ${odd}`)
+    return new Map(ids.map(id => [String(Number(id)), `row ${Number(id)}`]))
+  }
+}
+
+/** Gets each key at one of the groups, all at once. @returns each value, or the message of its error's cause */
+function visit (groups: Array<Group<string>>, keys: string[]): Promise<unknown[]> {
+  const reasonOf = (err: unknown): string => ((err as Error).cause as Error).message
+  return Promise.all(keys.map((key, i) => (groups[i % groups.length] as Group<string>).get(key).catch(reasonOf)))
+}
+
+const outcomeOf = (key: string): string => /^\d+$/.test(key) ? `row ${key}` : `invalid integer: ${key}`
+
+describe('a call of loadMany', () => {
+  useVirtualTime()
+
+  it('takes keys that come a round of the event loop apart, but does not wait for later ones', async () => {
+    const database = new Database()
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a } = await cluster.group({ loadMany: keys => { database.calls.push(keys); return keys } })
+    await a.get(cluster.key('b'))
+    const [late, ...keys] = cluster.keys(4, 'a') as [string, ...string[]]
+    await a.get('warm-up')
+    database.calls.length = 0
+    const gets = []
+    for (const key of keys) {
+      gets.push(a.get(key))
+      await setImmediate()
+    }
+    expect(await duration(Promise.all(gets))).to.equal(0)
+    await a.get(late)
+    expect(database.calls).to.deep.equal([keys, [late]])
+  })
+
+  it('takes all missing keys of a list at a member that has just joined', async () => {
+    const calls: Array<readonly string[]> = []
+    const cluster = await startCluster<'a' | 'b' | 'c'>(['a', 'b'])
+    const groups = await cluster.group({ loadMany: keys => { calls.push(keys); return keys } })
+    const keys = cluster.keys(200, 'c')
+    await groups.a.getMany(keys.slice(0, 50))
+    calls.length = 0
+    await cluster.add('c')
+    expect(await groups.c.getMany(keys)).to.deep.equal(keys)
+    expect(calls.map(call => [...call].sort())).to.deep.equal([keys.slice(50).sort()])
+  })
+
+  it('may name its keys by numbers', async () => {
+    const { a } = await (await sharedCluster('a', 'b', 'c')).group<string>({
+      loadMany: (ids, { setTags }) => {
+        for (const id of ids) setTags(Number(id), [`tag ${id}`])
+        return new Map(ids.map(id => [Number(id), `row ${id}`])) as never
+      }
+    })
+    expect(await a.getMany(['1', '2'])).to.deep.equal(['row 1', 'row 2'])
+    await a.removeByTag('tag 1')
+    expect([a.peek('1'), a.peek('2')]).to.deep.equal([undefined, 'row 2'])
+  })
+
+  it('may return and tag keys that were not asked for: they are ignored, with one warning', async () => {
+    const { a, b, c } = await (await sharedCluster('a', 'b', 'c')).group<string>({
+      loadMany: (ids, { setTtl, setTags }) => {
+        const rows = new Database().loadMany(ids)
+        for (const id of rows.keys()) {
+          setTtl(id, 60_000)
+          setTags(id, ['rows'])
+        }
+        return rows
+      }
+    })
+    const warnings = await warningsOf('GROUPCACHE_UNASKED_KEY', async () => {
+      const values = await visit([a, b, c], ['007', '08', ...idsOf(40)])
+      expect(values).to.deep.equal([undefined, undefined, ...idsOf(40).map(outcomeOf)])
+    })
+    expect(warnings).to.have.length(1)
+    expect(warnings[0]).to.match(/returned the key "[78]", which was not asked for/)
+    expect([a, b, c].map(group => group.peek('7'))).to.deep.equal([undefined, undefined, undefined])
+  })
+
+  it('that throws for an odd key fails only that key, although its member tries it again', async () => {
+    const { a, b, c } = await (await sharedCluster('a', 'b', 'c')).group({ loadMany: new Database().loadMany })
+    const keys = ['abc', 'abd', 'abe', ...idsOf(40)]
+    expect(await visit([a, b, c], keys)).to.deep.equal(keys.map(outcomeOf))
+  })
+
+  const batches: Record<string, string[]> = {
+    'one of two': ['abc', '100'],
+    'twenty odd keys in a row': [...idsOf(40), ...idsOf(20).map(id => `x${id}`), ...idsOf(40, 200)],
+    'every fourth key': idsOf(100).map((id, i) => i % 4 === 0 ? `x${id}` : id)
+  }
+  for (const [what, keys] of Object.entries(batches)) {
+    it(`that throws fails only the keys that are to blame, each with its own error: ${what}`, async () => {
+      const { a } = await (await sharedCluster('a')).group({ loadMany: new Database().loadMany })
+      expect(await visit([a], keys)).to.deep.equal(keys.map(outcomeOf))
+    })
+  }
+
+  it('that throws for one key of 1,000 is followed by few others, one at a time', async () => {
+    const database = new Database()
+    let [running, most] = [0, 0]
+    const { a } = await (await sharedCluster('a')).group({
+      maxConcurrentLoads: 1,
+      loadMany: async ids => {
+        most = Math.max(most, ++running)
+        await sleep(1)
+        running--
+        return database.loadMany(ids)
+      }
+    })
+    const keys = [...idsOf(999), 'abc']
+    expect(await visit([a], keys)).to.deep.equal(keys.map(outcomeOf))
+    expect([database.calls.length <= 3 * Math.log2(keys.length), most]).to.deep.equal([true, 1])
+  })
+
+  it('is split so rarely while the source is down that it gets at most a tenth of the queries', async () => {
+    const database = Object.assign(new Database(), { isDown: true })
+    const { a } = await (await sharedCluster('a')).group({ loadMany: database.loadMany })
+    for (let round = 0; round < 10; round++) {
+      expect(new Set(await visit([a], idsOf(40, 40 * round)))).to.deep.equal(new Set(['the database is down']))
+    }
+    expect(database.calls.length).to.be.at.most(40)
+    database.isDown = false
+    await a.get('999')
+    const keys = ['abc', ...idsOf(40, 1_000)]
+    expect(await visit([a], keys)).to.deep.equal(keys.map(outcomeOf))
+  })
+
+  it('is not repeated after a timeout, and no retry begins after loadTimeout', async () => {
+    const cluster = await sharedCluster('a')
+    for (const [failsAfter, calls] of [[2_000, 1], [600, 2]] as const) {
+      const { a } = await cluster.group<string>({
+        loadTimeout: 1_000,
+        loadMany: async () => { await sleep(failsAfter); throw new Error('no connection') }
+      })
+      await visit([a], idsOf(40))
+      expect(a.stats().loads).to.equal(calls)
+    }
+  })
+})
