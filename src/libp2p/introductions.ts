@@ -7,7 +7,6 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { MAX_ADDRESSES, MAX_HANDSHAKE_BYTES } from '../constants.js'
 import { lapsed } from './lapsed.js'
 import { PeerWrites } from './peer-writes.js'
-import { chooseQuickly } from './quick-choice.js'
 import type { GroupcacheComponents } from '../interface/groupcache.js'
 import type { Identify } from '@libp2p/identify'
 import type { Connection, Logger, SecuredConnection } from '@libp2p/interface'
@@ -108,7 +107,7 @@ export class Introductions {
 
   /** Stores a peer's introduction and emits 'peer:identify', as identify would. Runs identify if the peer sent none. */
   async #meet (connection: Connection, identify: Identify): Promise<void> {
-    const { events, registrar } = this.#components as Components
+    const { events } = this.#components as Components
     const { remotePeer: peerId } = connection
     try {
       const introduction = this.#introductionOn(connection)
@@ -118,7 +117,6 @@ export class Introductions {
         await identify.identify(connection)
         return
       }
-      chooseQuickly(connection, introduction.protocols, () => registrar.getProtocols())
       const protocols = [...introduction.protocols]
       const listenAddrs = introduction.addresses.map(address => multiaddr(address))
       await this.#writes?.introduce(connection, protocols, listenAddrs)
