@@ -154,7 +154,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   readonly service: Startable
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
-  readonly #introductions: Introductions | undefined
   #lastTurn = Promise.resolve()
   /** Set until a node that began without gossipsub has it. */
   #loadGossipsub: (() => Promise<MakeGossipsub>) | undefined
@@ -162,7 +161,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, loadLater?: () => Promise<MakeGossipsub>) {
     super(components, init, mayJoin)
-    this.#introductions = introductions
     this.#loadGossipsub = loadLater
     this.#parts = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
@@ -182,7 +180,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
         introductions?.open()
         const gossipsLate = this.#loadGossipsub !== undefined
         if (gossipsLate) this.#gossipLater()
-        await Promise.all([gossipsLate ? undefined : introductions?.store(), this.afterStart()])
+        await this.afterStart()
       },
       beforeStop: () => this.beforeStop(),
       stop: async () => {
@@ -231,7 +229,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   async #beginGossip (): Promise<void> {
     if (this.#loadGossipsub === undefined || this.libp2p.status !== 'started') return
-    await this.#introductions?.store()
     const pubsub = (await this.#loadGossipsub())(this.#parts as GroupcacheComponents & GossipSubComponents)
     this.#loadGossipsub = undefined
     await start(pubsub)

@@ -6,7 +6,6 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { MAX_ADDRESSES, MAX_HANDSHAKE_BYTES } from '../constants.js'
 import { lapsed } from './lapsed.js'
-import { PeerWrites } from './peer-writes.js'
 import type { GroupcacheComponents } from '../interface/groupcache.js'
 import type { Identify } from '@libp2p/identify'
 import type { Connection, Logger, SecuredConnection } from '@libp2p/interface'
@@ -57,7 +56,6 @@ export class Introductions {
   readonly extensions: NoiseExtensions = { webtransportCerthashes: [] }
   /** Received introductions, by the raw connection below the encryption. */
   readonly #heard = new WeakMap<object, Introduction>()
-  #writes: PeerWrites | undefined
   #components: Components | undefined
   #log: Logger | undefined
   #isOpen = false
@@ -69,7 +67,6 @@ export class Introductions {
     this.#log = components.logger.forComponent('groupcache:introductions')
     components.events.addEventListener('connection:open', ({ detail }) => { void this.#meet(detail, identify) })
     for (const type of EVENTS) components.events.addEventListener(type, () => { this.#isUpToDate = false })
-    this.#writes = new PeerWrites(components)
     return identify
   }
 
@@ -77,11 +74,6 @@ export class Introductions {
   open (): void {
     this.#isOpen = true
     this.#isUpToDate = false
-  }
-
-  /** See {@link PeerWrites.release}. */
-  async store (): Promise<void> {
-    await this.#writes?.release()
   }
 
   close (): void {
@@ -107,19 +99,17 @@ export class Introductions {
 
   /** Stores a peer's introduction and emits 'peer:identify', as identify would. Runs identify if the peer sent none. */
   async #meet (connection: Connection, identify: Identify): Promise<void> {
-    const { events } = this.#components as Components
+    const { events, peerStore } = this.#components as Components
     const { remotePeer: peerId } = connection
     try {
       const introduction = this.#introductionOn(connection)
       if (introduction === undefined) {
-        // that peer asks in turn, and identify answers from the peer store
-        await this.store()
         await identify.identify(connection)
         return
       }
       const protocols = [...introduction.protocols]
       const listenAddrs = introduction.addresses.map(address => multiaddr(address))
-      await this.#writes?.introduce(connection, protocols, listenAddrs)
+      await peerStore.patch(peerId, { protocols, multiaddrs: listenAddrs })
       events.safeDispatchEvent('peer:identify', { detail: { peerId, protocols, listenAddrs, connection } })
     } catch (err) {
       // usually the connection has closed meanwhile

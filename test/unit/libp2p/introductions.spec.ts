@@ -23,14 +23,12 @@ describe('what a node says of itself in a handshake', () => {
     expect(encodeIntroduction({ protocols: Array<string>(1_000).fill('/protocol'), addresses: [] })).to.equal(undefined)
   })
 
-  it('is all that two members need: neither opens a stream to ask, and each stores it once', async () => {
+  it('is all that two members need: neither opens a stream to ask', async () => {
     const nodes = await Promise.all([1, 2].map(() => createGroupcache({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] }))) as [StandaloneService, StandaloneService]
     try {
       const streams: string[] = []
       const identified: string[][] = []
-      let writes = 0
       for (const { libp2p } of nodes) {
-        libp2p.addEventListener('peer:update', () => { writes++ })
         libp2p.addEventListener('peer:identify', ({ detail }) => {
           identified.push(detail.protocols)
           streams.push(...detail.connection.streams.map(({ protocol }) => protocol))
@@ -40,7 +38,6 @@ describe('what a node says of itself in a handshake', () => {
       await until(() => identified.length === 2, { what: 'both ends know the other one' })
       for (const protocols of identified) expect(protocols).to.include.members(['/meshsub/1.2.0', '/groupcache/default/members/1.0.0'])
       expect(streams.filter(protocol => protocol.startsWith('/ipfs/id'))).to.deep.equal([])
-      expect(writes).to.equal(2)
       const [peer] = await nodes[0].libp2p.peerStore.all()
       expect(peer?.addresses.map(({ multiaddr }) => multiaddr.toString())).to.include(String(nodes[1].multiaddrs[0]).replace(/\/p2p\/.*/, ''))
     } finally {
