@@ -10,7 +10,6 @@ import { nextRound, setRealTimeout, systemClock } from './clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from './constants.js'
 import { listenErrorOf } from './libp2p/error-texts.js'
 import { silentGossipsub } from './libp2p/gossipsub.js'
-import { Introductions } from './libp2p/introductions.js'
 import { lapsed } from './libp2p/lapsed.js'
 import { leanLogger } from './libp2p/lean-logger.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from './libp2p/leftovers.js'
@@ -29,7 +28,6 @@ import { isForRequests } from './wire/frames.js'
 import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
 import type { Settings } from './settings.js'
 import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
-import type { IdentifyComponents } from '@libp2p/identify'
 import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
@@ -93,8 +91,7 @@ export interface StandaloneInit extends NodeOptions {
 /** Builds a member without starting its node. @throws InvalidParametersError when an option is wrong */
 export async function buildStandalone ({ init, addresses, transport, privateKey, metrics, secret, allow }: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
-  const introductions = new Introductions()
-  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow }, introductions)
+  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow })
   const gossipsLate = settings.weight === 0 && addresses.listen.length === 0
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
@@ -117,11 +114,11 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
     // the membership checks liveness; libp2p's monitor would open a stream a second on an idle node in a cluster of ten
     connectionMonitor: { enabled: false },
     services: {
-      identify: (components: GroupcacheComponents & IdentifyComponents) => introductions.serve(components, identify({ runOnConnectionOpen: false })(components)),
+      identify: identify(),
       pubsub: gossipsLate ? silentGossipsub : await loadGossipsub(settings),
       groupcache: (components: GroupcacheComponents) => {
         tellPublicAddresses(components.addressManager)
-        cache = new StandaloneService(components, init, mayJoin, introductions, gossipsLate ? () => loadGossipsub(settings) : undefined)
+        cache = new StandaloneService(components, init, mayJoin, gossipsLate ? () => loadGossipsub(settings) : undefined)
         return cache.service
       }
     }
@@ -159,7 +156,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   #loadGossipsub: (() => Promise<MakeGossipsub>) | undefined
   #gossipTimer: NodeJS.Timeout | undefined
 
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, introductions?: Introductions, loadLater?: () => Promise<MakeGossipsub>) {
+  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, loadLater?: () => Promise<MakeGossipsub>) {
     super(components, init, mayJoin)
     this.#loadGossipsub = loadLater
     this.#parts = components
@@ -177,7 +174,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
         await super.start()
       },
       afterStart: async () => {
-        introductions?.open()
         const gossipsLate = this.#loadGossipsub !== undefined
         if (gossipsLate) this.#gossipLater()
         await this.afterStart()
@@ -186,7 +182,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       stop: async () => {
         this.#gossipTimer?.close()
         gonePeers.stop()
-        introductions?.close()
         await super.stop()
       }
     }

@@ -9,7 +9,6 @@ import { createHash } from 'node:crypto'
 import { Cipher, hasNodeCipher } from './cipher.js'
 import { areKeysKept, handshakeKeys } from './handshake-keys.js'
 import { lapsed } from './lapsed.js'
-import type { Introductions } from './introductions.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { ICryptoInterface } from '@libp2p/noise'
 
@@ -21,27 +20,18 @@ export class LeanEncrypter implements ConnectionEncrypter {
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
   readonly protocol: string
   readonly #encrypter: ConnectionEncrypter
-  readonly #introductions: Introductions | undefined
 
-  constructor (encrypter: ConnectionEncrypter, introductions?: Introductions) {
+  constructor (encrypter: ConnectionEncrypter) {
     this.protocol = encrypter.protocol
     this.#encrypter = encrypter
-    this.#introductions = introductions
   }
 
-  secureOutbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
-    return this.#secure(connection, joined => this.#encrypter.secureOutbound(joined, options))
+  async secureOutbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
+    return quiet(await this.#encrypter.secureOutbound(joining(connection), options))
   }
 
-  secureInbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
-    return this.#secure(connection, joined => this.#encrypter.secureInbound(joined, options))
-  }
-
-  async #secure (connection: MessageStream, shakeHands: (joined: MessageStream) => Promise<SecuredConnection>): Promise<SecuredConnection> {
-    this.#introductions?.prepare()
-    const secured = quiet(await shakeHands(joining(connection)))
-    this.#introductions?.hear(connection, secured)
-    return secured
+  async secureInbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
+    return quiet(await this.#encrypter.secureInbound(joining(connection), options))
   }
 }
 

@@ -16,7 +16,6 @@ import { limitHandshake } from '../libp2p/early-limits.js'
 import type { FolderKey } from '../folder/sealed-file.js'
 import type { Secret } from '../interface/groupcache.js'
 import type { ConnectionEncrypter, ConnectionGater, MessageStream, PeerId, SecureConnectionOptions, SecuredConnection, Logger, MultiaddrConnection, Upgrader } from '@libp2p/interface'
-import type { Introductions } from '../libp2p/introductions.js'
 import type { NoiseComponents, NoiseInit } from '@libp2p/noise'
 import type { Clock } from '../clock.js'
 
@@ -50,8 +49,8 @@ export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<
   return { connectionEncrypters, connectionGater }
 }
 
-/** Like {@link clusterSecurity}, plus `mayJoin`: whether a peer may be a member at all. @param introductions - given if the node tells its protocols and addresses in the handshake */
-export async function secureCluster (init: ClusterSecurityInit, introductions?: Introductions): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
+/** Like {@link clusterSecurity}, plus `mayJoin`: whether a peer may be a member at all. */
+export async function secureCluster (init: ClusterSecurityInit): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
   const known = optionsObject<ClusterSecurityInit>('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
   const secrets = secretsOption(known.secret)
@@ -59,14 +58,14 @@ export async function secureCluster (init: ClusterSecurityInit, introductions?: 
   const keys: SecretKey[] = []
   // one after the other: each takes memory while it lasts
   for (const secret of secrets) keys.push(await stretch(secret, cluster))
-  const noiseOptions = { crypto: await noiseCrypto(), ...(introductions === undefined ? {} : { extensions: introductions.extensions }) }
+  const noiseOptions = { crypto: await noiseCrypto() }
   const encrypters = keys.length === 0
     ? [noise(noiseOptions)]
     : keys.map(key => (components: NoiseComponents) => new KeyedNoise(components, key, noiseOptions))
   return {
     connectionEncrypters: encrypters.map((encrypter, i) => components => {
       gate.log ??= components.logger.forComponent('groupcache:security')
-      const made = new LeanEncrypter(encrypter(signingOnce(components)), introductions)
+      const made = new LeanEncrypter(encrypter(signingOnce(components)))
       const key = keys[i]
       if (key !== undefined) folderKeys.set(made, { id: key.id, material: key.prologue })
       return made
