@@ -11,7 +11,6 @@ import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from './constants.
 import { listenErrorOf } from './libp2p/error-texts.js'
 import { silentGossipsub } from './libp2p/gossipsub.js'
 import { lapsed } from './libp2p/lapsed.js'
-import { leanLogger } from './libp2p/lean-logger.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from './libp2p/leftovers.js'
 import { GroupcacheService } from './groupcache.js'
 import { tellPublicAddresses } from './libp2p/public-addresses.js'
@@ -96,7 +95,6 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
     start: false,
-    logger: leanLogger,
     addresses,
     ...(privateKey === undefined ? {} : { privateKey: privateKeyOption(privateKey) }),
     ...(metrics === undefined ? {} : { metrics: meteredApart(functionOption('metrics', metrics), isForRequests) }),
