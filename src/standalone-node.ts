@@ -2,15 +2,14 @@
 
 import './polyfills.js'
 import { identify } from '@libp2p/identify'
-import { InvalidParametersError, serviceCapabilities, serviceDependencies, start } from '@libp2p/interface'
+import { InvalidParametersError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
 import { nextRound, setRealTimeout, systemClock } from './clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from './constants.js'
 import { listenErrorOf } from './libp2p/error-texts.js'
-import { silentGossipsub } from './libp2p/gossipsub.js'
-import { lapsed } from './libp2p/lapsed.js'
+import { ownGossipsub } from './libp2p/own-gossipsub.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from './libp2p/leftovers.js'
 import { GroupcacheService } from './groupcache.js'
 import { tellPublicAddresses } from './libp2p/public-addresses.js'
@@ -19,14 +18,13 @@ import { newsTopicOf } from './peer/member-news.js'
 import { secureCluster } from './security/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { functionOption, optionsObject } from './validation.js'
-import { messageOf, show } from './errors.js'
+import { show } from './errors.js'
 import { outside } from './outside.js'
 import { listenByDefault, parseAddress } from './peer/addresses.js'
 import { warnOfOpenDoor } from './warnings.js'
 import { isForRequests } from './wire/frames.js'
 import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
-import type { Settings } from './settings.js'
-import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
+import type { GossipSubComponents } from '@libp2p/gossipsub'
 import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
@@ -67,15 +65,7 @@ const INBOUND_CONNECTIONS_PER_SECOND = 1_000
 /** Streams that a peer opens before this side has finished its handshake; one more than this ends the connection. */
 const MAX_EARLY_STREAMS = 100
 
-/**
- * Milliseconds after which a member that only asks and does not listen loads gossipsub and fills its peer store. It is often a script or a serverless function, which wants its first value soon, and may end before.
- * The member catches up on news: a second after its start, each member announces itself and swaps tables again.
- */
-const GOSSIP_AFTER = 300
-
-type MakeGossipsub = (components: GossipSubComponents) => GossipSub
-
-/** Unless it is packed, libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
+/** libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
 const LOCK_TIMERS = 4
 
 /** The options that configure the libp2p node, and not the service. */
@@ -91,7 +81,7 @@ export interface StandaloneInit extends NodeOptions {
 export async function buildStandalone ({ init, addresses, transport, privateKey, metrics, secret, allow }: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
   const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow })
-  const gossipsLate = settings.weight === 0 && addresses.listen.length === 0
+  const topics = settings.membership === 'manual' ? [] : [newsTopicOf(settings.cluster)]
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
     start: false,
@@ -113,10 +103,10 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
     connectionMonitor: { enabled: false },
     services: {
       identify: identify(),
-      pubsub: gossipsLate ? silentGossipsub : await loadGossipsub(settings),
+      pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
       groupcache: (components: GroupcacheComponents) => {
         tellPublicAddresses(components.addressManager)
-        cache = new StandaloneService(components, init, mayJoin, gossipsLate ? () => loadGossipsub(settings) : undefined)
+        cache = new StandaloneService(components, init, mayJoin)
         return cache.service
       }
     }
@@ -136,11 +126,6 @@ function privateKeyOption (value: PrivateKey): PrivateKey {
   return value
 }
 
-async function loadGossipsub ({ cluster, membership }: Settings): Promise<MakeGossipsub> {
-  const { ownGossipsub } = await import('./libp2p/own-gossipsub.js')
-  return components => ownGossipsub(components, membership === 'manual' ? [] : [newsTopicOf(cluster)])
-}
-
 /** A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops {@link service}. */
 export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
   // set right after the node was made; a node needs its services first
@@ -150,13 +135,9 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
   #lastTurn = Promise.resolve()
-  /** Set until a node that began without gossipsub has it. */
-  #loadGossipsub: (() => Promise<MakeGossipsub>) | undefined
-  #gossipTimer: NodeJS.Timeout | undefined
 
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean, loadLater?: () => Promise<MakeGossipsub>) {
+  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
     super(components, init, mayJoin)
-    this.#loadGossipsub = loadLater
     this.#parts = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
     const { peerStore, connectionManager, logger } = components
@@ -171,14 +152,9 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
         gonePeers.start()
         await super.start()
       },
-      afterStart: async () => {
-        const gossipsLate = this.#loadGossipsub !== undefined
-        if (gossipsLate) this.#gossipLater()
-        await this.afterStart()
-      },
+      afterStart: () => this.afterStart(),
       beforeStop: () => this.beforeStop(),
       stop: async () => {
-        this.#gossipTimer?.close()
         gonePeers.stop()
         await super.stop()
       }
@@ -209,26 +185,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     } catch (err) {
       throw listenErrorOf(err) ?? err
     }
-  }
-
-  #gossipLater (): void {
-    this.#gossipTimer = setRealTimeout(() => {
-      if (this.libp2p.status !== 'started') this.#gossipLater()
-      else this.#inTurn(() => this.#beginGossip()).catch((err: unknown) => { lapsed('@libp2p/gossipsub', `it did not start (${messageOf(err)}), so this process learns of other members late`) })
-    }, GOSSIP_AFTER)
-    // this timer keeps the process running until gossipsub has its own, also through a slow start or stop
-    this.#hold.add(this.#gossipTimer)
-  }
-
-  async #beginGossip (): Promise<void> {
-    if (this.#loadGossipsub === undefined || this.libp2p.status !== 'started') return
-    const pubsub = (await this.#loadGossipsub())(this.#parts as GroupcacheComponents & GossipSubComponents)
-    this.#loadGossipsub = undefined
-    await start(pubsub)
-    // from now on libp2p stops and starts it
-    this.#parts.pubsub = this.libp2p.services['pubsub'] = pubsub
-    this.#hold.renew()
-    this.renewGossip()
   }
 
   unref (): this {

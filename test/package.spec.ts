@@ -100,8 +100,6 @@ describe('the package', function () {
       const lonely = await createGroupcache({ weight: 0, listen: [], discovery })
       await lonely.stop()
       const { libp2p } = (await createGroupcache({ weight: 0, listen: [], discovery: [] })).unref()
-      while (libp2p.services.pubsub.protocols.length === 0) await new Promise(resolve => setTimeout(resolve, 10))
-      await new Promise(setImmediate)
       console.log('ended', libp2p.services.pubsub.directPeerInitial.hasRef())`)).to.equal('ended false\n')
   })
 

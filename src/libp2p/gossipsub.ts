@@ -1,10 +1,8 @@
 // Settings for gossipsub, and a workaround: it forgets a peer when one of several connections to it ends.
 
-import { serviceCapabilities } from '@libp2p/interface'
 import { Timers } from '../membership/surroundings.js'
 import type { Clock } from '../clock.js'
 import type { GroupcacheComponents } from '../interface/groupcache.js'
-import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Logger, PeerId } from '@libp2p/interface'
 
 /**
@@ -27,13 +25,6 @@ export const gossipsubSettings = {
   tagMeshPeers: false,
   // by default, the score of a peer that has left takes up memory for an hour
   scoreParams: { IPColocationFactorWeight: 0, retainScore: 10 * 60_000 }
-}
-
-/** Stands in for a gossipsub that is not loaded yet: it has no peers, and so hears and tells nothing. */
-export function silentGossipsub (): GossipSub {
-  const ignore = (): void => {}
-  const silent = { [serviceCapabilities]: ['@libp2p/pubsub'], protocols: [], score: { rejectInvalidMessage: ignore }, subscribe: ignore, unsubscribe: ignore, publish: () => Promise.resolve({ recipients: [] }) }
-  return Object.assign(new EventTarget(), silent) as unknown as GossipSub
 }
 
 /** Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo an earlier renewal. */

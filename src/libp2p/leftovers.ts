@@ -100,7 +100,6 @@ export class EventLoopHold {
   readonly #parts: Parts
   readonly #isCalled: () => boolean
   #isHeld = true
-  #timer: Handle | undefined
 
   /** @param isCalled - whether a call waits for this node; the process keeps running while one does */
   constructor (parts: GroupcacheComponents, isCalled: () => boolean) {
@@ -114,18 +113,6 @@ export class EventLoopHold {
     this.#isHeld = false
     this.#parts.events.addEventListener('connection:open', this.#onConnection)
     process.on('beforeExit', this.#onIdle)
-    this.renew()
-  }
-
-  /** Treats a timer as one of the node's handles, in place of the last such timer. */
-  add (timer: Handle): void {
-    this.#timer = timer
-    this.renew()
-  }
-
-  /** Applies an earlier `unref()` to the handles that the node has now. */
-  renew (): void {
-    if (this.#isHeld) return
     this.#each(handle => { handle.unref?.() })
     this.#followHeartbeat()
   }
@@ -148,7 +135,6 @@ export class EventLoopHold {
     const handles = [
       ...(transportManager?.getListeners?.() ?? []).map(({ server }) => server),
       ...connectionManager.getConnections().flatMap(handlesOf),
-      this.#timer,
       pubsub?.directPeerInitial ?? undefined,
       pubsub?.score?._backgroundInterval,
       pubsub?.status?.heartbeatTimeout

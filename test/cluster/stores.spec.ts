@@ -356,11 +356,10 @@ describe('a member that only asks and does not listen', () => {
   afterEach(stopNodes)
   const gossipOf = (node: StandaloneGroupcache): GossipSub => node.libp2p.services['pubsub'] as GossipSub
 
-  it('begins without gossipsub and peer store, and has both soon, also after a restart', async () => {
+  it('exchanges news with a store, also after a restart', async () => {
     const store = await startNode({ store: true })
     const asker = await startNode({ weight: 0, listen: [] })
-    expect([gossipOf(asker).protocols, await asker.libp2p.peerStore.has(asker.peerId)]).to.deep.equal([[], false])
-    const hasNews = (node: StandaloneGroupcache): boolean => gossipOf(node).protocols.length > 0 && gossipOf(node).getSubscribers(newsTopicOf(store.cluster)).length === 1
+    const hasNews = (node: StandaloneGroupcache): boolean => gossipOf(node).getSubscribers(newsTopicOf(store.cluster)).length === 1
     for (const life of ['first', 'second']) {
       await asker.start()
       await asker.addPeer(addressOf(store))
