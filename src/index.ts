@@ -43,7 +43,7 @@ export type { NameResolver } from './discovery/dns.js'
 export type { PullFunction, PullInit } from './discovery/pull.js'
 export type { KeyErrorInit } from './errors.js'
 export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, GroupStats, HotOptions, LoadContext, OptionsWithAbsent, Many, ManyContext, Located, SetOptions, StaleFor, SignalOptions, Member, MemberState } from './interface/group.js'
-export type { Duration, Size } from './interface/group.js'
+export type { Duration, ManyKey, Size } from './interface/group.js'
 export type { MemoizeOptions, Memoized } from './interface/memoize.js'
 export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './interface/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }

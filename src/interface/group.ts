@@ -59,18 +59,21 @@ export interface LoadContext<V = unknown> {
   readonly previous?: { readonly value: V, readonly age: number } | undefined
 }
 
+/** A key that was given to `loadMany`, or the number that it spells, such as the id of a row. */
+export type ManyKey = string | number | bigint
+
 /** The second argument of `loadMany`. */
 export interface ManyContext {
   /** Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops. */
   readonly signal: AbortSignal
   /** As {@link LoadContext.setTtl}, for one of the keys. A key that was not asked for is ignored. */
-  setTtl (this: void, key: string | number, ttl: Duration): void
+  setTtl (this: void, key: ManyKey | number, ttl: Duration): void
   /** As {@link LoadContext.setTags}, for one of the keys. A key that was not asked for is ignored. */
-  setTags (this: void, key: string | number, tags: readonly string[]): void
+  setTags (this: void, key: ManyKey | number, tags: readonly string[]): void
 }
 
 /** The result of `loadMany`: a Map by key, in which a missing key has the value undefined, or an array in the order of the keys. An Error fails only its own key. */
-export type Many<V> = ReadonlyMap<string, V | Error> | ReadonlyArray<V | Error>
+export type Many<V> = ReadonlyMap<ManyKey, V | Error> | ReadonlyArray<V | Error>
 
 /** How values become bytes. Both directions must be pure; what they throw becomes a CodecError. */
 export interface Codec<V> {
@@ -221,7 +224,7 @@ export interface Claim<V> {
 }
 
 /** Options of a group that has no loader, or whose `loadMany` returns a Map. In such a group, a get of a key without a value returns undefined. */
-export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & ({ loadMany?: undefined } | { loadMany: (keys: readonly string[], context: ManyContext) => ReadonlyMap<string, V | Error> | Promise<ReadonlyMap<string, V | Error>> })
+export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & ({ loadMany?: undefined } | { loadMany: (keys: readonly string[], context: ManyContext) => ReadonlyMap<ManyKey, V | Error> | Promise<ReadonlyMap<ManyKey, V | Error>> })
 
 /** One cache of the cluster, with its own loader. `Absent` is the result for a key without a value: `undefined`, or `never` if every key has one. */
 export interface Group<V, Absent = never> {

@@ -18,6 +18,15 @@ export const lid: string = (await loaded.get('1')).id
 const mapped = cache.group('m', { loadMany: async ids => new Map(ids.map(id => [id, { id }])) })
 // @ts-expect-error -- it may be absent
 export const mid: string = (await mapped.get('1')).id
+const numbered = cache.group('m', {
+  loadMany: async (ids, { setTags }) => new Map(ids.map(Number).map(id => {
+    setTags(id, ['row'])
+    return [id, { id }]
+  }))
+})
+export const numberedId: number | undefined = (await numbered.get('1'))?.id
+// @ts-expect-error -- it may be absent
+export const absentId: number = (await numbered.get('1')).id
 const listed = cache.group('m', { loadMany: async ids => ids.map(id => ({ id })) })
 export const nid: string = (await listed.get('1')).id
 const sync = cache.group('m', { loadMany: (ids, { signal }) => new Map(ids.map(id => [id, { id, signal }])) })
