@@ -16,6 +16,7 @@ declare global {
   const db: {
     findUser (id: string, options?: { signal?: AbortSignal }): Promise<User>
     updateUser (id: string, changes: Partial<User>): Promise<void>
+    quote (id: number, count: number, currency: string): Promise<{ total: number }>
     findPrice (sku: string, options?: { signal?: AbortSignal }): Promise<Price | null>
   }
   const changes: Partial<User>
