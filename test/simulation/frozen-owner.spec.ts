@@ -11,7 +11,8 @@ const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`)
 /** Until all have given it up, and the load, which takes up to 60 ms. */
 const MOMENT = 600 + 100
 const FIRST_SEED = 20_261
-const SEEDS = 20
+const FEW_SEEDS = 2
+const MANY_SEEDS = 20
 /** Loads for a key. Members that give the owner up more than a moment apart may each load in its place: one case in eight. */
 const MOST_LOADS = 1.3
 
@@ -61,24 +62,7 @@ const CASES: Array<[what: string, begin: (node: SimNode, key: string) => Promise
   ['batches', (node, key) => node.group.getMany([key])]
 ]
 
-describe(`beside an owner that is frozen, in virtual time, seeds from ${FIRST_SEED} on,`, function () {
-  // time is virtual, and what the processor takes for it depends on who else needs it
-  this.timeout(600_000)
-  for (const [what, begin] of CASES) {
-    it(`${what} go on when that one is given up, and are mostly one load`, async () => {
-      const counts: number[] = []
-      for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-        for (const after of [0, 100, 2_000]) {
-          const { givenUp, over, loads } = await besideFrozenOwner(seed, begin, after)
-          expect(over - givenUp, `seed ${seed}, begun ${after} ms after`).to.be.at.most(MOMENT)
-          expect(loads, `loads, seed ${seed}, begun ${after} ms after`).to.be.within(1, 3)
-          counts.push(loads)
-        }
-      }
-      expect(counts.reduce((sum, count) => sum + count, 0) / counts.length).to.be.at.most(MOST_LOADS)
-    })
-  }
-
+describe('beside an owner that is frozen, in virtual time,', () => {
   it('an entry that is there is answered in time, as an old one: nobody says how old it is', async () => {
     const cluster = new CalmCluster(FIRST_SEED)
     const [frozen, asking] = cluster.nodes
@@ -108,37 +92,56 @@ describe(`beside an owner that is frozen, in virtual time, seeds from ${FIRST_SE
     await cluster.run(20_000)
     for (const node of [frozen, other]) expect((await cluster.done(node.group.getMany(keys))).filter(value => value === undefined), node.name).to.have.length(0)
   })
-
-  it('sets take little longer than a lease lasts, and those that wait for the owner alone next to nothing', async () => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-      const ofOthers = await setsBesideFrozen(seed, false, 'all')
-      // 1. the owner of a key has waited for the lease, and given the frozen one up; 2. the member that sets it has not yet, which may take longer
-      // than a lease: whom the owner did not reach it tells itself, and waits for that during a standstill
-      const toldAgain = ofOthers.givenUpAfter > LEASE ? MAX_STANDSTILL : 0
-      expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`).to.be.at.most(LEASE + toldAgain + MOMENT)
-      expect((await setsBesideFrozen(seed, true, 'all')).took, `of its own keys, seed ${seed}`).to.be.at.most(LEASE + MAX_STANDSTILL)
-      expect((await setsBesideFrozen(seed, false, 'owner')).took, `seed ${seed}`).to.be.at.most(50)
-    }
-  })
 })
 
-describe(`beside an owner that is killed, in virtual time, seeds from ${FIRST_SEED} on,`, function () {
-  this.timeout(600_000)
-  it('gets do not wait for the others to give it up, and are one load', async () => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-      for (const after of [0, 2, 4, 6, 8, 10]) {
-        const cluster = new CalmCluster(seed, { hot: false })
-        const [killed, ...asking] = cluster.nodes
-        cluster.start(...cluster.nodes)
-        await cluster.run(WARM_UP)
-        const key = KEYS.find(key => killed.core.view.owner(key) === killed.id) ?? ''
-        killed.crash()
-        await cluster.run(after)
-        const begin = cluster.now
-        await cluster.done(Promise.all(asking.map(node => node.group.get(key))))
-        expect(cluster.now - begin, `seed ${seed}, begun ${after} ms after`).to.be.below(MOMENT / 3)
-        expect(cluster.origin.loads, `seed ${seed}, begun ${after} ms after`).to.have.length(1)
+for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
+  describe(`${seeds === MANY_SEEDS ? '[long] ' : ''}in virtual time, with ${seeds} seeds from ${FIRST_SEED} on,`, function () {
+    // time is virtual, and what the processor takes for it depends on who else needs it
+    this.timeout(600_000)
+    for (const [what, begin] of CASES) {
+      it(`${what} go on when a frozen owner is given up, and are mostly one load`, async () => {
+        const counts: number[] = []
+        for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
+          for (const after of [0, 100, 2_000]) {
+            const { givenUp, over, loads } = await besideFrozenOwner(seed, begin, after)
+            expect(over - givenUp, `seed ${seed}, begun ${after} ms after`).to.be.at.most(MOMENT)
+            expect(loads, `loads, seed ${seed}, begun ${after} ms after`).to.be.within(1, 3)
+            counts.push(loads)
+          }
+        }
+        // a few seeds say nothing about the mean
+        if (seeds === MANY_SEEDS) expect(counts.reduce((sum, count) => sum + count, 0) / counts.length).to.be.at.most(MOST_LOADS)
+      })
+    }
+
+    it('sets next to a frozen member take little longer than a lease lasts, and those that wait for the owner alone next to nothing', async () => {
+      for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
+        const ofOthers = await setsBesideFrozen(seed, false, 'all')
+        // 1. the owner of a key has waited for the lease, and given the frozen one up; 2. the member that sets it has not yet, which may take longer
+        // than a lease: whom the owner did not reach it tells itself, and waits for that during a standstill
+        const toldAgain = ofOthers.givenUpAfter > LEASE ? MAX_STANDSTILL : 0
+        expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`).to.be.at.most(LEASE + toldAgain + MOMENT)
+        expect((await setsBesideFrozen(seed, true, 'all')).took, `of its own keys, seed ${seed}`).to.be.at.most(LEASE + MAX_STANDSTILL)
+        expect((await setsBesideFrozen(seed, false, 'owner')).took, `seed ${seed}`).to.be.at.most(50)
       }
-    }
+    })
+
+    it('gets do not wait for the others to give a killed owner up, and are one load', async () => {
+      for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
+        for (const after of [0, 2, 4, 6, 8, 10]) {
+          const cluster = new CalmCluster(seed, { hot: false })
+          const [killed, ...asking] = cluster.nodes
+          cluster.start(...cluster.nodes)
+          await cluster.run(WARM_UP)
+          const key = KEYS.find(key => killed.core.view.owner(key) === killed.id) ?? ''
+          killed.crash()
+          await cluster.run(after)
+          const begin = cluster.now
+          await cluster.done(Promise.all(asking.map(node => node.group.get(key))))
+          expect(cluster.now - begin, `seed ${seed}, begun ${after} ms after`).to.be.below(MOMENT / 3)
+          expect(cluster.origin.loads, `seed ${seed}, begun ${after} ms after`).to.have.length(1)
+        }
+      }
+    })
   })
-})
+}

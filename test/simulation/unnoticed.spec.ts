@@ -103,7 +103,7 @@ describe('a member that stops', () => {
     expect(cluster.now - begin).to.be.within(GENTLE_FOR, GENTLE_FOR + 30)
   })
 
-  it('does not pause if it has many values', async () => {
+  it('[long] does not pause if it has many values', async () => {
     expect(await stop(22_000, true)).to.be.below(GENTLE_FOR / 2)
   })
 
@@ -164,7 +164,7 @@ describe('a member that is joined by another', () => {
     expect((await join({ groups: 200, values: 20_000, ms: 27_000 })).arrived).to.equal(1)
   })
 
-  it('does not let a long queue of second copies hold up the moved values', async () => {
+  it('[long] does not let a long queue of second copies hold up the moved values', async () => {
     expect((await join({ copies: 2, values: 24_000, length: 8_000, ms: 5_000 })).arrived).to.be.above(0.16)
   })
 

@@ -17,6 +17,10 @@ export class Scenario {
   readonly network: Network
   /** What each process told, as 'kind id'. */
   readonly #changes = new Map<SimProcess, string[]>()
+  /** Whether any member has suspected another. */
+  hasSuspicions = false
+  /** Called when a member sends a probe. */
+  onPing: ((process: SimProcess) => void) | undefined
   #hosts = 0
 
   constructor ({ seed, loss = 0 }: ScenarioInit) {
@@ -25,7 +29,11 @@ export class Scenario {
       seed,
       weather,
       timing: TIMINGS.lan,
-      onChange: (process, { kind, member }) => { this.changes(process).push(`${kind} ${member.id}`) }
+      onChange: (process, { kind, member }) => {
+        this.changes(process).push(`${kind} ${member.id}`)
+        this.hasSuspicions ||= member.state === 'suspect'
+      },
+      onPing: process => { this.onPing?.(process) }
     })
   }
 
