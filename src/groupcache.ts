@@ -12,8 +12,10 @@ import { thisApplication } from './cluster/applications.js'
 import { Cluster } from './cluster/cluster.js'
 import { makeTag } from './cluster/group-holders.js'
 import { TermsWatch } from './cluster/group-terms.js'
+import { thisMachine } from './cluster/machine.js'
 import { Readiness, Search } from './cluster/readiness.js'
 import { Groups, storeSettings } from './cluster/store-groups.js'
+import { AnyCodec } from './codec/any-codec.js'
 import { Sources } from './discovery/sources.js'
 import { DuplicateGroupError, messageOf, show } from './errors.js'
 import { abortReason, untilAborted } from './flight/abort-signal.js'
@@ -155,7 +157,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       mayJoin,
       onMember: (kind, member) => {
         this.#metrics?.event(kind)
-        this.#kept?.onMember(member.peerId.toString(), kind)
+        this.#kept?.onMember(member.peerId.toString(), kind, member.weight)
         const before = this.#figures.events.note(kind, { ...member, id: member.peerId.toString() })
         // a member that is stopping does not log the others, which often stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
@@ -172,6 +174,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       },
       onRing: () => {
         this.#metrics?.event('ring_change')
+        this.#kept?.onRing(this.members)
         for (const member of this.members) {
           const id = member.peerId.toString()
           const before = this.#figures.events.onRing(id, this.#cluster.view.placeOf(id), member.self)
@@ -217,7 +220,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       keys,
       hasSearched: () => this.#search.isOver,
       awaitsCodec: group => this.#onlyNamed.has(group),
-      moment: () => ({ time: Date.now(), uptime: 1_000 * uptime() }),
+      moment: () => ({ time: Date.now(), uptime: 1_000 * uptime(), boot: thisMachine() }),
       clock: systemClock,
       warn: message => { warn(`folder ${show(folder)}: ${message}`, { code: 'GROUPCACHE_FOLDER' }) }
     })
@@ -390,6 +393,16 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return !this.#life.isStopped
   }
 
+  get isStore (): boolean {
+    return this.#groups.isOfStore
+  }
+
+  /** Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that one. */
+  refusesBytes (group: string): boolean {
+    const codec = this.#groups.get(group)?.settings.codec
+    return codec instanceof AnyCodec && !codec.takes('bytes')
+  }
+
   /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
   isReadyWith (members: number): boolean {
     return !this.#life.isStopped && this.#readiness.isReady(members)
@@ -527,8 +540,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     // a process that was frozen may have missed removals, so it must not write its values to the folder
     const isKept = this.#isLeaving && systemClock.now() < coherence.standing.until
     const others = view.others()
+    const suspects = others.filter(id => view.get(id)?.state === 'suspect')
     await this.#cluster.stop()
-    if (isKept) await this.#kept?.finish(others, { end: this.#stopBy, maxBytes: this.#handOver.maxBytes })
+    if (isKept) await this.#kept?.finish(others, { end: this.#stopBy, maxBytes: this.#handOver.maxBytes }, suspects)
     this.#memory.clear()
     for (const group of this.#groups.values()) group.close()
   }

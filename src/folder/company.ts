@@ -32,6 +32,11 @@ export class Company {
   /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
   #stranger: string | undefined
   #fearsStrangers = false
+  /**
+   * Members that have had weight 0 ever since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
+   * do not count, with or without the folder: their removals succeed only through a member that keeps values.
+   */
+  readonly clients = new Map<string, true>()
 
   constructor (init: CompanyInit) {
     this.#init = init
@@ -75,24 +80,25 @@ export class Company {
 
   /** Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have removed something. */
   async lose (id: string): Promise<void> {
-    this.#apart.add(id)
+    if (!this.clients.has(id)) this.#apart.add(id)
     putLast(this.#lost, id, this.#init.clock.now(), MAX_MEMBERS)
     if (await this.#init.isDead(id)) this.#apart.delete(id)
   }
 
   /** Notes that a member has joined. A member that shares the folder has left a mark before that. @param lives - all lives in the folder now @returns whether it is the first member that does not share the folder */
   async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
+    const isClient = this.clients.has(id)
     let life: Life | undefined
     let isFirst: boolean
     try {
       life = (await lives).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
     } finally {
       isFirst = this.#stranger === undefined
-      if (life === undefined) this.#stranger = id
+      if (life === undefined && !isClient) this.#stranger = id
     }
-    if (life === undefined) await this.#init.storage.append(STRANGERS, new Uint8Array())
-    else putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
-    return life === undefined && isFirst
+    if (life !== undefined) putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    else if (!isClient) await this.#init.storage.append(STRANGERS, new Uint8Array())
+    return isFirst && this.#stranger === id
   }
 
   /** Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long enough to have met any. */

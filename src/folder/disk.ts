@@ -6,7 +6,6 @@ import { thisMachine } from '../cluster/machine.js'
 import type { Storage } from './sealed-file.js'
 
 const READ_BYTES = 256 * 1024
-const NO_ROOM = ['ENOSPC', 'EDQUOT']
 
 export function diskStorage (folder: string): Storage {
   return {
@@ -37,7 +36,7 @@ export function diskStorage (folder: string): Storage {
       await syncNames(folder)
       // a full disk may have room for the name alone, and that is mark enough
       await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch((err: unknown) => {
-        if (!NO_ROOM.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
+        if (!isFull(err)) throw err
       })
     },
     async isOrphaned (mark) {
@@ -53,6 +52,11 @@ export function diskStorage (folder: string): Storage {
       await rm(join(folder, path), { recursive: true, force: true })
     }
   }
+}
+
+/** Whether a write has failed for lack of space, or because of a quota or a limit on the size of files. */
+export function isFull (err: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes((err as NodeJS.ErrnoException).code ?? '')
 }
 
 /** Codes of systems that cannot sync a folder: Windows, and some network and FUSE file systems. */

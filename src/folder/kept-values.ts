@@ -3,13 +3,16 @@
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../clock.js'
-import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../constants.js'
+import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
 import { messageOf } from '../errors.js'
+import { putLast } from '../limits.js'
 import { Company } from './company.js'
-import { elapsedSince, isTimeLost, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
+import { isFull } from './disk.js'
+import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
+import type { Member } from '../interface/group.js'
 import type { Ticket } from '../wire/removal.js'
 import type { CompanyInit } from './company.js'
 import type { EndedLife, Life, Moment, Testament } from './lives.js'
@@ -63,6 +66,8 @@ const NOTHING: Inheritance = { lives: [], removed: new Removed([]) }
 /** Milliseconds between two checks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
+/** After the disk has filled up, the next attempt writes this share of the bytes. */
+const RETRY_SHARE = 3 / 4
 
 export class KeptValues {
   readonly #init: KeptValuesInit
@@ -140,10 +145,19 @@ export class KeptValues {
   }
 
   /** A member has come, has left, or was given up. */
-  onMember (id: string, kind: 'join' | 'leave' | 'fail'): void {
+  onMember (id: string, kind: 'join' | 'leave' | 'fail', weight?: number): void {
+    if (kind === 'join' && weight === 0) putLast(this.#company.clients, id, true, MAX_MEMBERS)
+    else if (kind === 'join') this.#company.clients.delete(id)
     if (kind === 'fail') void this.#company.lose(id)
     else this.#company.heardFrom(id)
     if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
+  }
+
+  /** The ring has changed. A member that joined with weight 0 may only have waited for its place. */
+  onRing (members: readonly Member[]): void {
+    for (const { peerId, weight } of members) {
+      if (weight > 0 && this.#company.clients.has(String(peerId))) this.onMember(String(peerId), 'join')
+    }
   }
 
   async #meet (id: string): Promise<void> {
@@ -234,12 +248,14 @@ export class KeptValues {
     const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
     if (!hasLooked()) return undefined
     const now = moment()
-    const elapsed = Math.max(0, ...ended.map(({ at }) => elapsedSince(at, now)))
+    // removals must not depend on the clocks of two machines
+    const longestSince = (then: Moment): number => isSameBoot(then, now) ? elapsedSince(then, now) : Infinity
+    const elapsed = Math.max(0, ...ended.map(({ at }) => longestSince(at)))
     const members = others()
     const haveTold = await Promise.all(members.map(async id => {
       // a process that never met the member knows of none of its removals
       const unmet = lives.filter(other => other.id === id && !isEnded(other)).flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
-      const wanted = Math.max(elapsed, ...unmet.map(since => elapsedSince(since, now)))
+      const wanted = Math.max(elapsed, ...unmet.map(longestSince))
       const since = clock.now() - wanted
       // clock readings differ a little between two checks, and a member reports some seconds more than it is asked for
       if ((told.get(id) ?? Infinity) <= since + LOOK) return true
@@ -248,7 +264,8 @@ export class KeptValues {
       return true
     }))
     if (haveTold.includes(false)) return undefined
-    const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers: members.some(id => !lives.some(life => life.id === id)) })
+    const hasStrangers = members.some(id => !this.#company.clients.has(id) && !lives.some(life => life.id === id))
+    const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers })
     const doubts = new Map(ended.map(life => [life, judge.doubtOf(life)]))
     if ([...doubts.values()].includes('untold')) return undefined
     const sound = ended.filter(life => doubts.get(life) === undefined)
@@ -297,58 +314,83 @@ export class KeptValues {
    *
    * @param others - peer ids of the members that go on living
    * @param limits - `end`, by {@link Clock.now}: writing stops then, and the values written so far are kept
+   * @param suspects - those of `others` that do not answer
    */
-  async finish (others: readonly string[], { end, maxBytes }: { end: number, maxBytes: number }): Promise<void> {
+  async finish (
+    others: readonly string[], { end, maxBytes }: { end: number, maxBytes: number }, suspects: readonly string[] = []
+  ): Promise<void> {
     this.#isOver = true
     if (this.#estate === undefined) return
     await this.#orWarn('could not keep its values', async () => {
-      const { storage, keys, removals, moment, clock, warn } = this.#init
-      const part = partName(this.#life)
-      try {
-        const { unsure, fearsStrangers } = this.#company
-        if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
-        const writtenAt = clock.now()
-        const groups = unsure.length === 0 && !fearsStrangers ? await this.#write(part, end, maxBytes) : []
-        const { lost } = this.#company
-        const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
-        const met = { since: this.#since.moment, lives: this.#company.met }
-        await about.add({ others: [...others, ...unsure], ...lost.length === 0 ? {} : { lost }, met, ...removals(), groups, writtenFor: clock.now() - writtenAt, at: moment() } satisfies Testament)
-        await about.end()
-        const ended = nextNumber(await this.#lives())
-        await storage.rename(part, endedName({ ...this.#life, ended }))
-      } catch (err) {
-        await storage.remove(part)
-        throw err
-      }
-      // only after the rename: with neither the mark nor the renamed folder, nobody would know that this process has lived
-      await storage.remove(aliveName(this.#life))
-      // this process's files show that the older ones are of no use, so each may be deleted even if deleting another fails
+      const { storage, warn } = this.#init
+      const { clients } = this.#company
+      await this.#removeEndedClients()
+      // a client is suspected as soon as its connection closes. One that is still connected counts as any member does
+      const survivors = others.filter(id => !clients.has(id) || !suspects.includes(id))
+      for (const id of survivors) if (clients.delete(id)) await this.#meet(id)
+      // they take up space, and this process's mark shows that they are of no use; so each may go even if another cannot
       for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
+      const { unsure, fearsStrangers } = this.#company
+      if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
+      await this.#write([...survivors, ...unsure], end, unsure.length === 0 && !fearsStrangers ? maxBytes : 0)
+      // only now: with neither the mark nor the renamed folder, nobody would know that this process has lived
+      await storage.remove(aliveName(this.#life))
     })
   }
 
-  /** @returns the groups of which values were written */
-  async #write (part: string, end: number, maxBytes: number): Promise<string[]> {
-    const { storage, keys, groups, clock } = this.#init
+  /** Deletes the marks of clients that have ended without stop(). */
+  async #removeEndedClients (): Promise<void> {
+    const { storage } = this.#init
+    const { clients, met } = this.#company
+    for (const life of await this.#lives()) {
+      const isClient = clients.has(life.id) && met.includes(nameOfLife(life))
+      if (isClient && await storage.isOrphaned(aliveName(life))) await storage.remove(aliveName(life))
+    }
+  }
+
+  /** Writes up to `maxBytes` of values and the testament. If the disk fills up, it begins again with fewer values. */
+  async #write (others: readonly string[], end: number, maxBytes: number, isRetry = false): Promise<void> {
+    const { storage, keys, groups, removals, moment, clock, warn } = this.#init
+    const part = partName(this.#life)
+    const writtenAt = clock.now()
     const files = new Map<string, SealedWriter>()
     let bytes = 0
-    for (const { group, key } of inTurns(groups)) {
-      if (clock.now() >= end || bytes >= maxBytes) break
-      const server = groups.get(group) as KeptGroup
-      const value = server.memory.toSend(key)
-      if (value === undefined) continue
-      let file = files.get(group)
-      if (file === undefined) {
-        files.set(group, file = new SealedWriter(storage, `${part}/${fileOf(group)}`, keys[0]))
-        await file.add(server.format)
+    try {
+      for (const { group, key } of inTurns(groups)) {
+        if (clock.now() >= end || bytes >= maxBytes) break
+        const server = groups.get(group) as KeptGroup
+        const value = server.memory.toSend(key)
+        if (value === undefined) continue
+        let file = files.get(group)
+        if (file === undefined) {
+          files.set(group, file = new SealedWriter(storage, `${part}/${fileOf(group)}`, keys[0]))
+          await file.add(server.format)
+        }
+        const before = file.size
+        const written = file.add([value.key, value.bytes, value.ttl, value.age, value.tags])
+        bytes += file.size - before
+        if (written !== undefined) await written
       }
-      const before = file.size
-      const written = file.add([value.key, value.bytes, value.ttl, value.age, value.tags])
-      bytes += file.size - before
-      if (written !== undefined) await written
+      for (const file of files.values()) await file.end()
+      const { lost, met } = this.#company
+      const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
+      await about.add({
+        others,
+        lost,
+        met: { since: this.#since.moment, lives: met },
+        ...removals(),
+        groups: [...files.keys()],
+        writtenFor: clock.now() - writtenAt,
+        at: moment()
+      } satisfies Testament)
+      await about.end()
+      await storage.rename(part, endedName({ ...this.#life, ended: nextNumber(await this.#lives()) }))
+    } catch (err) {
+      await storage.remove(part)
+      if (!isFull(err) || bytes === 0) throw err
+      if (!isRetry) warn(`keeps only the values that were used last: ${messageOf(err)}`)
+      await this.#write(others, end, Math.floor(Math.min(bytes, maxBytes) * RETRY_SHARE), true)
     }
-    for (const file of files.values()) await file.end()
-    return [...files.keys()]
   }
 
   get #life (): Life {

@@ -45,23 +45,26 @@ export type EndedLife = Required<Life> & Testament
 export interface Moment {
   readonly time: number
   readonly uptime: number
+  /** Identifies the machine and, on Linux, its boot. Earlier releases did not write it. */
+  readonly boot?: string
 }
 
 /** Two clocks that tell the same time differ by less. */
 const DRIFT = 10_000
 
-/**
- * The least time that has passed since then: a ttl goes on while nobody runs. Where the clock was set back meanwhile, the machine's uptime still
- * tells how long it has run at least.
- */
-export function elapsedSince (then: Moment, now: Moment): number {
-  const running = now.uptime >= then.uptime ? now.uptime - then.uptime : now.uptime
-  return Math.max(running, now.time - then.time)
+/** Whether the uptimes of two moments can be compared. */
+export function isSameBoot (then: Moment, now: Moment): boolean {
+  return now.uptime >= then.uptime && (then.boot ?? now.boot) === now.boot
 }
 
-/** Whether neither clock tells how much time has passed since then: the machine was started anew, and its clock set back. */
+/** The time since then: a ttl goes on while nobody runs. Within one boot it holds even if the clock was set back. */
+export function elapsedSince (then: Moment, now: Moment): number {
+  return Math.max(isSameBoot(then, now) ? now.uptime - then.uptime : 0, now.time - then.time)
+}
+
+/** Whether neither clock tells how much time has passed since then: this is another boot, and its clock is behind. */
 export function isTimeLost (then: Moment, now: Moment): boolean {
-  return now.uptime < then.uptime && now.time < then.time - DRIFT
+  return !isSameBoot(then, now) && now.time < then.time - DRIFT
 }
 
 /** Between the ends of two processes that lived at the same time; undefined = their clocks disagree, as those of two machines may. */

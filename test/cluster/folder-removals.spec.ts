@@ -9,8 +9,10 @@ import { MAX_RECENT_REMOVALS } from '../../src/constants.js'
 import { bootstrap } from '../../src/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { all, patch } from '../support/patch.js'
+import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import type { StandaloneService } from '../../src/standalone-node.js'
 
 describe('a value in a folder does not come back', () => {
   let folder: string
@@ -48,12 +50,41 @@ describe('a value in a folder does not come back', () => {
     expect(await takenUp(group)).to.deep.equal([undefined, 'kept'])
   })
 
+  for (const end of ['stop', 'kill'] as const) {
+    it(`that a script without the folder removed before its ${end}, and all others do`, async () => {
+      const first = await startNode({ folder })
+      const group = first.group<string>('group')
+      for (const key of ['removed', 'kept']) await group.set(key, key)
+      const script = await startNode({ weight: 0, listen: [], discovery: [bootstrap([addressOf(first)])] })
+      await script.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+      await script.group('group').remove('removed')
+      await (script as StandaloneService)[end]()
+      await until(() => first.members.every(({ self, state }) => self || state === 'suspect'))
+      await first.stop()
+      expect(await takenUp((await startNode({ folder })).group<string>('group'))).to.deep.equal([undefined, 'kept'])
+    })
+  }
+
+  it('that a client which outlived its store removed, if the client does not share the folder', async () => {
+    const first = await startNode({ folder })
+    const client = await startNode({ weight: 0, listen: [], discovery: [bootstrap([addressOf(first)])] })
+    for (const node of [first, client]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+    await leaveValues(first)
+    await rejection(client.group('group').remove('removed'))
+    await client.stop()
+    const next = await startNode({ folder })
+    const group = next.group<string>('group')
+    await next.ready({ members: 1 })
+    expect(await group.get('removed')).to.equal(undefined)
+  })
+
   it('that a member removed which stops when it is asked about that', async () => {
     const first = await startNode({ folder })
     const asker = await startNode({ folder, weight: 0, discovery: [bootstrap([addressOf(first)])] })
     for (const node of [first, asker]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
     await leaveValues(first)
-    await asker.group<string>('group').remove('removed')
+    const failure = await rejection(asker.group<string>('group').remove('removed'))
+    expect(failure.name).to.equal('InvalidationIncompleteError')
     restore = all(
       // as if the removal were so long ago that members that meet do not tell each other of it
       patch(Coherence, 'serveCatchUp', () => () => []),

@@ -47,11 +47,14 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     random,
     probeTimeout: timing.probeTimeout / 2,
     groups,
-    onMember: (kind, { peerId }) => {
-      folder?.onMember(peerId.toString(), kind)
+    onMember: (kind, { peerId, weight }) => {
+      folder?.onMember(peerId.toString(), kind, weight)
       init.onMember(kind, peerId.toString())
     },
-    onRing: () => { network.disturbed() },
+    onRing: () => {
+      folder?.onRing(core.view.members)
+      network.disturbed()
+    },
     takePlace: init.mayReplace ? place => membership.take(place) : undefined,
     makeOffers: (id, offers, onTaken, signal) => transport.offer(id, offers, onTaken, signal),
     strangers: () => membership.strangers,

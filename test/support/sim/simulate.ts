@@ -253,6 +253,10 @@ class Run {
     await this.#runFor(COPIED)
     const nodes = [...this.#network.processes.values()]
     const had = this.#plan.keys.filter(key => nodes.some(node => node.core.view.owner(key) === node.id && node.group.peek(key) !== undefined && node.cacheGroup.howOld(key)?.ttl !== 0))
+    // a removal from before the owner began may cost a newer value, so only keys without one have to come back
+    const logs = nodes.map(node => node.core.coherence.heardOf().removals)
+    const unshared = logs.flat().filter(({ ticket }) => logs.some(log => log.every(known => known.ticket !== ticket)))
+    const due = had.filter(key => unshared.every(({ removal }) => removal.kind === 'keys' && !removal.keys.includes(key)))
     this.#trace.add('all stop at once')
     for (const node of nodes) void node.leave()
     await this.#runFor(HAND_OVER)
@@ -261,8 +265,7 @@ class Run {
     await this.#runFor(WARM_UP + FOLDER_PATIENCE)
     const again = await this.#readAgain(had, before)
     const { ttl, maxBytes } = this.#plan.options
-    // a few may be: who came after a removal does not know that its value is newer
-    if (ttl === undefined && maxBytes === undefined && had.length > 0 && again.size === had.length) this.#checker.fail('everything had to be loaded again after all had stopped in order')
+    if (ttl === undefined && maxBytes === undefined && due.length > 0 && due.every(key => again.has(key))) this.#checker.fail('everything had to be loaded again after all had stopped in order')
   }
 
   /** What had expired was answered once more, and has been loaded anew since, where any get sees to that. */

@@ -21,6 +21,7 @@ class Machine {
   readonly warnings: string[] = []
   #count = 0
   bootedAt = 0
+  boot = 'first'
   /** Milliseconds by which its clock was. */
   setBack = 0
   /** Removals that each living member tells of; false = it does not remember them all. */
@@ -78,7 +79,7 @@ class Process {
         for (const { key, bytes } of values) this.values.set(key, Buffer.from(bytes).toString())
         return true
       },
-      moment: () => ({ time: now() - machine.setBack, uptime: now() - machine.bootedAt }),
+      moment: () => ({ time: now() - machine.setBack, uptime: now() - machine.bootedAt, boot: machine.boot }),
       clock,
       warn: message => { warnings.push(message) }
     })
@@ -91,9 +92,9 @@ class Process {
     return this
   }
 
-  async stop (): Promise<void> {
+  async stop (suspects: string[] = []): Promise<void> {
     this.#machine.alive.delete(this.self)
-    await this.kept.finish([...this.#machine.alive], { end: Infinity, maxBytes: Infinity })
+    await this.kept.finish([...this.#machine.alive], { end: Infinity, maxBytes: Infinity }, suspects)
   }
 
   kill (): void {
@@ -146,6 +147,20 @@ describe('values in a folder', () => {
       await machine.clock.advance(HOUR / 2)
       Object.assign(machine, { setBack, bootedAt: machine.clock.now() })
       expect([...(await machine.start().run()).values.keys()]).to.deep.equal(expected)
+    })
+  }
+
+  for (const [age, bootedAt] of [['an older', -100 * HOUR], ['a younger', 50 * HOUR]] as const) {
+    it(`keep their ttl on ${age} machine, whose clock does not limit the removals that are asked for`, async () => {
+      await machine.clock.advance(100 * HOUR)
+      await (await machine.start({ short: '1' }).run()).stop()
+      Object.assign(machine, { boot: 'second', bootedAt })
+      const next = await machine.start().run()
+      expect([[...next.values.keys()], next.heldSince]).to.deep.equal([['short'], Infinity])
+      await next.stop()
+      await machine.clock.advance(2 * HOUR)
+      machine.boot = 'third'
+      expect((await machine.start().run()).values.size).to.equal(0)
     })
   }
 
@@ -342,6 +357,44 @@ describe('values in a folder', () => {
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
   })
 
+  for (const kind of ['leave', 'fail'] as const) {
+    it(`are kept after the ${kind} of a member of weight 0 that does not share the folder`, async () => {
+      const process = await machine.start({ a: '1' }).run()
+      process.kept.onMember('silent', 'join', 0)
+      await machine.clock.advance(1)
+      process.kept.onMember('silent', kind, 0)
+      await process.stop()
+      expect([(await machine.start().run()).values.size, machine.warnings]).to.deep.equal([1, []])
+    })
+  }
+
+  for (const hasEnded of [true, false]) {
+    it(hasEnded ? 'are kept after a member of weight 0 has exited without stop()' : 'are not, if it may still run', async () => {
+      const process = await machine.start({ a: '1' }).run()
+      const script = await machine.start().run()
+      process.kept.onMember(script.self, 'join', 0)
+      await machine.clock.advance(1)
+      if (hasEnded) machine.storage.orphaned.add(`2.alive.${script.self}`)
+      await process.stop([script.self])
+      script.kill()
+      expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(hasEnded ? 1 : 0)
+    })
+  }
+
+  for (const fate of ['outlives the process', 'gets a place on the ring']) {
+    it(`are not kept if a member of weight 0 that does not share the folder ${fate}`, async () => {
+      const process = await machine.start({ a: '1' }).run()
+      process.kept.onMember('elsewhere', 'join', 0)
+      if (fate === 'outlives the process') machine.alive.add('elsewhere')
+      else process.kept.onRing([{ peerId: 'elsewhere', weight: 1 } as never])
+      await machine.clock.advance(1)
+      await process.stop()
+      machine.alive.clear()
+      expect(machine.warnings).to.have.length(1).and.to.match(/member elsewhere does not share the folder/)
+      expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
+    })
+  }
+
   it('do not come back when a process removed them that was never met, and stopped first', async () => {
     const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1', b: '2' }).run()]
     await unmet.stop()
@@ -426,6 +479,24 @@ describe('values in a folder', () => {
     for (const path of machine.storage.files.keys()) if (path.endsWith('/about')) machine.storage.files.set(path, Buffer.from('nothing'))
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
     expect(machine.warnings.slice(1)).to.deep.equal(['takes up no values: it was cut off'])
+  })
+
+  it('are those used last on a nearly full disk, where the files of the previous process make room', async () => {
+    const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
+    const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
+      const used = [...this.files.values()].reduce((sum, { length }) => sum + length, bytes.length)
+      if (used > 50_000) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+      await append.call(this, path, bytes)
+    })
+    try {
+      await (await machine.start(Object.fromEntries(keys.map(key => [key, 'v'.repeat(1_000)]))).run()).stop()
+      await (await machine.start().run()).stop()
+    } finally {
+      restore()
+    }
+    const kept = [...(await machine.start().run()).values.keys()]
+    expect(kept).to.have.length.within(35, 50).and.to.deep.equal(keys.slice(0, kept.length))
+    expect(machine.warnings).to.deep.equal(['keeps only the values that were used last: no space left on device'])
   })
 
   it('leave nothing half written when the disk is full', async () => {
