@@ -8,7 +8,6 @@ import { host, mdns } from '../discovery/mdns.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../units.js'
 import { defined, portOption } from '../validation.js'
 import type { Command, Flag, Parsed, Shell } from './command.js'
-import type { Group } from '../interface/group.js'
 import type { Discovery, GroupcacheOptions } from '../interface/groupcache.js'
 import type { SideDoorGroup, SideDoorOptions } from '../side-door/options.js'
 import type { Units } from '../units.js'
@@ -86,7 +85,7 @@ class Layers {
   flag (name: string): boolean | undefined {
     const value = this.#find(name)
     if (value === undefined || typeof value === 'boolean') return value
-    if (value === 'true' || value === 'false') return value === 'true'
+    if (typeof value === 'string' && /^(true|false)$/i.test(value)) return value.toLowerCase() === 'true'
     throw new CliError(`${name}: expected true or false, got ${JSON.stringify(value)}`)
   }
 
@@ -250,7 +249,7 @@ async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAG
   const cache = await createGroupcache({ ...node, metrics: prometheusMetrics() })
   try {
     // an application may have a group of this name, and write it in its own way
-    const groups = Object.keys(door.groups ?? {}).length === 0 ? { default: cache.group<unknown>('default') as Group<unknown> } : door.groups
+    const groups = Object.keys(door.groups ?? {}).length === 0 ? { default: cache.group('default') } : door.groups
     const open = await createSideDoor({ ...door, groups, cache, metrics: () => register.metrics() }).catch((err: NodeJS.ErrnoException) => {
       throw err.code === 'EADDRINUSE' ? new CliError(`${err.message}: choose another port by --http-port, 0 for any that is free`, 1) : err
     })

@@ -128,7 +128,7 @@ export class Board {
       uptime: Math.round(performance.now() - this.#openedAt),
       members,
       connections,
-      served: [...this.#door.groups.keys()],
+      served: [...new Set([...this.#door.groups.keys(), ...insiderOf(this.#door).isStore ? Object.keys(groups) : []])],
       groups,
       memory: { ...this.#processMemory(), cached }
     }

@@ -1,11 +1,11 @@
 // What the handlers of the side door share: the groups that they serve, and how they refuse a request.
 
 import { InvalidParametersError, UnsupportedProtocolError } from '@libp2p/interface'
-import { decodeEnvelope, encodeEnvelope, envelopeTimes } from './envelope.js'
+import { decodeEnvelope, encodeEnvelope, EnvelopeError, envelopeTimes } from './envelope.js'
 import { OriginGroup, howFound } from './origin-group.js'
 import { relayOf } from './relay.js'
 import { bytes } from '../codec/built-in.js'
-import { MAX_VALUE_BYTES } from '../constants.js'
+import { MAX_VALUE_BYTES, SIDE_DOOR_GROUPS } from '../constants.js'
 import type { SideDoorSettings } from './options.js'
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
@@ -31,7 +31,8 @@ export interface Door {
 }
 
 /** The methods that GroupcacheService has beyond its public interface. */
-type Insider = Pick<GroupcacheService, 'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning'>
+type Insider = Pick<GroupcacheService,
+  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning' | 'isStore' | 'refusesBytes'>
 
 /** Stands in for those methods if an application passes its own implementation of the cache. */
 const OUTSIDER: Readonly<Insider> = {
@@ -40,7 +41,9 @@ const OUTSIDER: Readonly<Insider> = {
   ownerOf: () => undefined,
   dismiss: () => {},
   openDoor: () => {},
-  isRunning: false
+  isRunning: false,
+  isStore: false,
+  refusesBytes: () => false
 }
 
 export function insiderOf ({ settings: { cache } }: Pick<Door, 'settings'>): Insider {
@@ -103,6 +106,25 @@ export function servedOf (door: Door, name: string): Served {
   return served
 }
 
+/**
+ * As {@link servedOf}, for requests that neither read nor write values. At a store they may name any group of the cluster.
+ *
+ * @throws Refusal
+ */
+export async function managedOf (door: Door, name: string): Promise<Served> {
+  const { cache } = door.settings
+  const insider = insiderOf(door)
+  if (door.groups.has(name) || !insider.isStore || SIDE_DOOR_GROUPS.includes(name)) return servedOf(door, name)
+  // a store creates any group that it is asked for, so a mistyped name must not get that far
+  if (!Object.hasOwn(cache.stats().groups, name)) {
+    await Promise.any(cache.members.map(async ({ peerId }) => {
+      const { groups } = await insider.figuresOf(String(peerId), { past: false, keys: [] })
+      if (!groups.some(group => group.name === name)) throw new Error('not at this member')
+    })).catch(() => { throw new Refusal(404, 'NoSuchGroup', 'no member of the cluster reports a group of this name') })
+  }
+  return ofService(cache.group(name))
+}
+
 /** The JSON of a request's body. @throws InvalidParametersError */
 export async function jsonBody (c: DoorContext): Promise<Record<string, unknown>> {
   const body: unknown = await c.req.json().catch(() => undefined)
@@ -131,6 +153,7 @@ export function serve (name: string, settings: SideDoorSettings, ask: AskOrigin)
   const own = settings.groups.get(name)
   if (own === undefined) throw new Error(`no settings for ${name}`)
   if ('group' in own) return ofService(own.group)
+  if (own.origin === undefined && insiderOf({ settings }).isStore) return ofStore(cache.group(name))
   const origin = own.origin === undefined ? undefined : new OriginGroup({ name, settings: own, origin: own.origin, maxBodyBytes, ask, peerId: cache.peerId, relay: relayOf(cache) })
   const group = cache.group<Uint8Array>(name, {
     load: origin?.load ?? nothing,
@@ -157,6 +180,19 @@ function ofService (group: Group<unknown>): Served {
     return { ...NOTHING, status: 200, storedAt: Date.now(), fresh: Infinity, headers: { 'content-type': isBytes ? 'application/octet-stream' : 'application/json' }, body: isBytes ? value : Buffer.from(JSON.stringify(value, plain)) }
   }
   return { group, answerOf, get: getFrom(group, answerOf) }
+}
+
+/** Serves a store's group that has no origin. It may be an application's, so it gets no codec and no loader here. */
+function ofStore (group: Group<unknown>): Served {
+  const answerOf = (value: unknown): Envelope => {
+    try {
+      if (value instanceof Uint8Array) return decodeEnvelope(value)
+    } catch (err) {
+      if (!(err instanceof EnvelopeError)) throw err
+    }
+    return ofService(group).answerOf(value)
+  }
+  return { group, answers: group as Group<Uint8Array>, answerOf, get: getPut(group, answerOf) }
 }
 
 /** Gets from a group without an origin. A value that was put counts as a hit, whichever member has it. */

@@ -34,7 +34,7 @@ export interface SideDoorOptions {
   /** The member that gets the side door. */
   cache: Groupcache
   /** The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values. @default { default: {} } */
-  groups?: Record<string, SideDoorGroup | Group<unknown>> | undefined
+  groups?: Record<string, SideDoorGroup | Group<unknown, unknown>> | undefined
   /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
   host?: string | undefined
   /** 0 = any free port. @default 4580 */

@@ -10,7 +10,7 @@ import { bodyLimit } from 'hono/body-limit'
 import { secureHeaders } from 'hono/secure-headers'
 import { sideDoorSettings } from './options.js'
 import { Board, EventStreams } from './board.js'
-import { failure, refuse, serve, insiderOf, isReady } from './context.js'
+import { failure, refuse, serve, insiderOf, isReady, managedOf } from './context.js'
 import { guards } from './guard.js'
 import { servePage } from './page.js'
 import { Watch } from './watch.js'
@@ -131,7 +131,8 @@ export interface DoorApp {
 export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askOrigin): DoorApp {
   // checks all names before creating any group, because a group cannot be dropped again
   const taken = [...settings.groups].find(([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name))
-  if (taken !== undefined) throw new DuplicateGroupError(taken[0])
+  // a store may already have created them for other members
+  if (taken !== undefined && !insiderOf({ settings }).isStore) throw new DuplicateGroupError(taken[0])
   const groups = new Map([...settings.groups.keys()].map(name => [name, serve(name, settings, ask)]))
   const board = new Board({ settings, groups })
   const door: Door = { settings, groups, turns: turnsOf(settings.cache), sampler: board.sampler }
@@ -188,7 +189,9 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
   app.all('/v1/:target{[^/]+:[^/:]+}', c => operate(door, c))
   app.get('/v1/:group/:key{[\\s\\S]*}', c => getValue(door, c, placeInPath(door, c)))
   app.put('/v1/:group/:key{[\\s\\S]*}', c => putValue(door, c, placeInPath(door, c)))
-  app.delete('/v1/:group/:key{[\\s\\S]*}', c => deleteValue(door, c, placeInPath(door, c)))
+  app.delete('/v1/:group/:key{[\\s\\S]*}', async c => {
+    return deleteValue(door, c, placeInPath(door, c, await managedOf(door, c.req.param('group'))))
+  })
   app.all('/v1/:group/:key{[\\s\\S]*}', c => sendToOrigin(door, c, placeInPath(door, c)))
   return app
 }

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
-import { Refusal, servedOf, jsonBody, insiderOf } from './context.js'
+import { Refusal, managedOf, servedOf, jsonBody, insiderOf } from './context.js'
 import { BODILESS, MAX_STATUS, encodeEnvelope, EnvelopeError } from './envelope.js'
 import { MAX_SECONDS, directivesOf, duration, fits, parseDate } from './freshness.js'
 import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.js'
@@ -32,8 +32,7 @@ const OWN = ['GET', 'HEAD', 'PUT', 'DELETE']
 const AGES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-if-error']
 
 /** The key that `/v1/{group}/{key}` names. Group and key are percent-encoded once; the key's slashes, and the query of an origin's path, may stand as they are. */
-export function placeInPath (door: Door, c: DoorContext): RequestedKey {
-  const served = servedOf(door, c.req.param('group') ?? '')
+export function placeInPath (door: Door, c: DoorContext, served = servedOf(door, c.req.param('group') ?? '')): RequestedKey {
   const [, query] = /\?(.*)$/.exec(c.req.url) ?? []
   if (query !== undefined && served.origin?.urls.hasPaths !== true) throw new Refusal(400, 'BadPath', 'a query was given: a ? that belongs to the key is written %3F')
   return { served, key: `${c.req.param('key') ?? ''}${query === undefined ? '' : `?${query}`}` }
@@ -99,7 +98,9 @@ function respond (c: DoorContext, { served, key }: RequestedKey, wanted: Wanted,
 
 export async function putValue (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   const group = served.answers
-  if (group === undefined) throw new Refusal(405, 'MethodNotAllowed', 'the service itself sets the values of this group')
+  if (group === undefined || insiderOf(door).refusesBytes(group.name)) {
+    throw new Refusal(405, 'MethodNotAllowed', 'the service itself sets the values of this group')
+  }
   const request = endToEnd(c.req.raw.headers)
   const { directives, expires } = directivesOf(c.req.raw.headers)
   // fetch() sends no-cache by itself with a condition, and Pragma with it
@@ -288,14 +289,15 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
 }
 
 /** `/v1/{group}:{operation}`; the group's own name may hold colons. @throws Refusal */
-export function operate (door: Door, c: DoorContext): Response | Promise<Response> {
+export async function operate (door: Door, c: DoorContext): Promise<Response> {
   const target = c.req.param('target') ?? ''
   const colon = target.lastIndexOf(':')
   const name = target.slice(colon + 1)
   const method = c.req.method === 'HEAD' ? 'GET' : c.req.method
   const handler = Object.hasOwn(OPERATIONS, `${method} ${name}`) ? OPERATIONS[`${method} ${name}`] : undefined
   if (handler === undefined || colon === -1) throw new Refusal(404, 'NoSuchOperation', `expected one of ${Object.keys(OPERATIONS).map(known => known.replace(' ', ' /v1/{group}:')).join(', ')}`)
-  return handler(door, c, servedOf(door, target.slice(0, colon)))
+  const isForValues = method !== 'DELETE' && ['key', 'getMany'].includes(name)
+  return handler(door, c, await (isForValues ? servedOf : managedOf)(door, target.slice(0, colon)))
 }
 
 async function getMany (door: Door, c: DoorContext, served: Served): Promise<Response> {

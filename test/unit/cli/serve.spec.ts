@@ -171,6 +171,13 @@ describe('the files of the program, as people save them', () => {
 describe('what people type', () => {
   const options = async (flags: Parsed['flags'], env: Record<string, string> = {}): ReturnType<typeof serveOptions> => serveOptions({ flags: { discovery: ['none'], ...flags }, args: [] }, { ...shell, env })
 
+  it('are booleans in any letter case', async () => {
+    for (const [text, expected] of [['True', true], ['TRUE', true], ['False', false]] as const) {
+      expect((await options({}, { GROUPCACHE_SHOW_VALUES: text })).door.showValues).to.equal(expected)
+    }
+    expect((await rejection(options({}, { GROUPCACHE_SHOW_VALUES: 'maybe' }))).message).to.match(/expected true or false/)
+  })
+
   it('are times and sizes with their units', async () => {
     const { door } = await options({ ttl: '30s', 'negative-ttl': '500', 'stale-if-error': '1.5 h', timeout: '2m', 'max-bytes': '64MB', 'max-body-bytes': '1MiB' })
     expect(door.groups).to.deep.equal({ default: { ttl: 30_000, negativeTtl: 500, staleIfError: 5_400_000, timeout: 120_000, maxBytes: 64_000_000 } })
