@@ -259,8 +259,6 @@ const LENT = 600_000
 const ANSWER = 2_000
 const PATIENCE = 15_000
 const PAUSE = 50
-/** How many keys are tried, per member of the cluster, to find one that a given member owns. */
-const TRIES = 200
 
 /** Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are renewed, and are gone from `until` on. */
 interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
@@ -440,36 +438,21 @@ export class Revalidations {
 
   /** @returns nothing when the member has gone, or runs no Next.js */
   async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
-    const id = member.peerId.toString()
     const deadline = performance.now() + PATIENCE
     let failure: unknown
     while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
       try {
-        const answer = await this.#askOnce(member, question)
-        // while the ring changes, another member may answer in place of one of an earlier release
-        if (answer === undefined || answer.by === id) return answer
+        const loaded = await this.#group.loadAt(member, `${randomUUID()} ${JSON.stringify(question)}`, ANSWER)
+        return loaded === 'no loader' ? undefined : loaded.value
       } catch (err) {
         if ((err as Error).name === 'NotStartedError') return undefined
         failure = err
       }
       if (performance.now() > deadline) {
-        warn(`member ${member.name} could not be told of a revalidation: ${failure === undefined ? 'others answer for it' : messageOf(failure)}`)
+        warn(`member ${member.name} could not be told of a revalidation: ${messageOf(failure)}`)
         return undefined
       }
       await sleep(PAUSE)
-    }
-    return undefined
-  }
-
-  async #askOnce (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
-    const text = JSON.stringify(question)
-    const nonce = randomUUID()
-    const loaded = await this.#group.loadAt(member, `${nonce} ${text}`, ANSWER)
-    if (loaded !== 'too old') return loaded === 'no loader' ? undefined : loaded.value
-    // a member of an earlier release runs its loader only for a key that it owns
-    for (let i = 0; i < TRIES * this.#cache.members.length; i++) {
-      const key = `${nonce} ${i} ${text}`
-      if (this.#group.owner(key).peerId.equals(member.peerId)) return await this.#group.get(key, { timeout: ANSWER })
     }
     return undefined
   }

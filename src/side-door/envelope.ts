@@ -3,8 +3,7 @@
 //
 //   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError · u32 length · JSON · body
 //
-// The JSON has the headers by name, and notes under ''. Members of protocol 1.0 take eight of the headers out of it and ignore the rest. They refuse
-// form 2, which marks answers that would be wrong without the rest.
+// The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
 
 import { isEndToEnd, isFieldValue } from './headers.js'
 import type { Fields } from './headers.js'
@@ -65,7 +64,7 @@ export function encodeEnvelope (envelope: Envelope): Uint8Array {
   const { status, storedAt, fresh, staleWhileRevalidate, staleIfError, headers, notes, body } = envelope
   const text = Buffer.from(JSON.stringify(notes === undefined ? headers : { ...headers, '': notes }))
   const bytes = Buffer.allocUnsafe(HEAD + text.length + body.byteLength)
-  bytes.writeUInt8(isPlain(envelope) ? PLAIN : FULL, 0)
+  bytes.writeUInt8(FULL, 0)
   bytes.writeUInt16BE(status, STATUS)
   bytes.writeDoubleBE(storedAt, STORED_AT)
   bytes.writeDoubleBE(fresh, FRESH)
@@ -75,12 +74,6 @@ export function encodeEnvelope (envelope: Envelope): Uint8Array {
   text.copy(bytes, HEAD)
   bytes.set(body, HEAD + text.length)
   return bytes
-}
-
-/** Whether members of protocol 1.0 can serve this answer correctly. They send every origin the same headers, which select no variant. */
-export function isPlain ({ headers, notes }: Pick<Envelope, 'headers' | 'notes'>): boolean {
-  const selection = Object.values(notes?.selection ?? {})
-  return headers['content-encoding'] === undefined && selection.every(value => value === '') && notes?.failure === undefined
 }
 
 /** A value is no answer of a side door: another program uses the group, or a member sends nonsense. */

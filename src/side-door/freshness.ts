@@ -211,7 +211,6 @@ export function examine (answer: OriginAnswer, request: Fields, askedAt: number,
   const vary = get('vary')
   const selection = vary === null ? undefined : selectionOf(vary, request)
   const { age, isGuess, ...times } = verdict ?? { age: 0, isGuess: false, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0 }
-  // every answer gets notes: that tells it from answers that members of protocol 1.0 stored, which have none
   const notes: Notes = {
     receivedAt,
     ...(answer.headers.has('age') || (parseDate(answer.headers.get('date')) ?? Infinity) < askedAt - CLOCKS_DIFFER ? { isAged: true } : {}),
@@ -231,12 +230,6 @@ export function examine (answer: OriginAnswer, request: Fields, askedAt: number,
 
 export function isPersonal (request: Fields): boolean {
   return PERSONAL.some(name => request[name] !== undefined)
-}
-
-/** Whether a member of protocol 1.0 fetched this answer, without the client's headers, although the origin forbids sharing it. */
-export function isMistaken ({ notes, headers }: Head): boolean {
-  const directives = parseCacheControl(valueOf(headers, 'cache-control'))
-  return notes === undefined && ['no-store', 'private'].some(name => directives.has(name))
 }
 
 /** Whether an answer suits a request, going by the headers that its `Vary` names. */

@@ -20,8 +20,6 @@ const WRONG_TOKENS = 10
 const OPEN_PATHS = ['/healthz', '/readyz', ...PAGE_PATHS]
 /** Paths that alerts and dashboards link to, so other sites may open them. */
 const LINKED_PATHS = ['/', '/manual']
-/** The `CDN-Loop` that members of protocol 1.0 send to their origins. Newer members name the group as well; see {@link OriginGroup.loopIdOf}. */
-const OLD_LOOP = /(^|[\s,])groupcache($|[\s,;])/i
 /** Requests that are POST only because of their length, and change nothing. */
 const READS = /^\/v1\/[^/]+:getMany$/
 
@@ -37,7 +35,6 @@ const wellFormed: Guard = async (c, next) => {
     throw new Refusal(400, 'BadPath', 'the path has a segment . or .., which programs on the way take out; for a key of that name: /v1/{group}:key?key=..')
   }
   if (!isDecodable(path)) throw new Refusal(400, 'BadPath', 'the path is not percent-encoded UTF-8')
-  if (OLD_LOOP.test(c.req.header('cdn-loop') ?? '')) throw new Refusal(508, 'LoopDetected', 'the origin of a group leads back to a side door')
   await next()
 }
 

@@ -10,9 +10,9 @@
 import { TimeoutError } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { createHash } from 'node:crypto'
-import { EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, isPlain } from './envelope.js'
+import { EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes } from './envelope.js'
 import { isEndToEnd, selectionOf, textOf, valueOf } from './headers.js'
-import { PERSONAL, examine, fits, isMistaken, isPersonal, mayStandIn, validators } from './freshness.js'
+import { PERSONAL, examine, fits, isPersonal, mayStandIn, validators } from './freshness.js'
 import { OriginUrls, Spool, readWhole } from './origin.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../constants.js'
 import { LoadError, messageOf } from '../errors.js'
@@ -87,8 +87,6 @@ const KNOWN = { max: 10_000, ttl: 60_000 }
 const MAX_RELAYED = { bytes: 1024 * 1024, ms: 1_000 }
 /** Milliseconds that an answer has to stay fresh for the asking member to fetch it from the group. */
 const WORTH_FETCHING = 1_000
-/** Tags values that members of protocol 1.0 would misread, so that they can be removed when such a member joins. */
-const FULL_TAG = 'groupcache: form 2'
 /** Begins the tag that all variants of a key have, but not its first answer. */
 export const VARIANTS_TAG = 'groupcache: variants of '
 /** RFC 5861 §4. */
@@ -124,12 +122,7 @@ export class OriginGroup {
   /** To be called before the first get. */
   use (group: Group<Uint8Array>): void {
     this.#group = group
-    this.#init.relay.serve({
-      group,
-      answer: (question, signal) => this.#answerFor(question, signal),
-      // if the removal misses a value, the old member refuses that value until it expires
-      onOldMember: () => { group.removeByTag(FULL_TAG).catch(() => {}) }
-    })
+    this.#init.relay.serve({ group, answer: (question, signal) => this.#answerFor(question, signal) })
   }
 
   /** Passed to the group as an option. Returns a longer time during {@link #previous}, which has to find values that are too old for clients. */
@@ -143,7 +136,7 @@ export class OriginGroup {
     if (this.#passing.has(key) || FOR_ORIGIN.some(name => wanted.headers[name] !== undefined)) return this.#pass(key, wanted)
     const first = await this.#find(key, wanted)
     if (first === undefined || fits(first, wanted.headers)) return first ?? this.#pass(key, wanted)
-    const variant = this.#init.relay.isMixed ? undefined : variantOf(key, first, wanted.headers)
+    const variant = variantOf(key, first, wanted.headers)
     const other = variant === undefined ? undefined : await this.#find(variant, wanted)
     return other !== undefined && fits(other, wanted.headers) ? other : this.#pass(key, wanted)
   }
@@ -180,8 +173,7 @@ export class OriginGroup {
       const value = await this.#fetch(key, waiting, previous, context, stop.signal)
       if (value !== undefined) return value
       context.setTtl(0)
-      // members of protocol 1.0 may wait for this load, and need an answer that suits all clients: so load again
-      return this.#init.relay.isMixed && waiting !== undefined ? await this.load(key, context) : encodeEnvelope(NOT_KEPT)
+      return encodeEnvelope(NOT_KEPT)
     } catch (err) {
       // if this load fails, the group answers with the old value; if that value is too old, the failure becomes the value
       if (previous === undefined || mayStandIn(previous)) throw err
@@ -194,7 +186,7 @@ export class OriginGroup {
 
   /** @returns undefined when the answer was for the client that waits, and nobody else */
   async #fetch (key: string, waiting: WaitingClient | undefined, previous: Envelope | undefined, context: LoadContext, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const { settings, maxBodyBytes, ask, relay } = this.#init
+    const { settings, maxBodyBytes, ask } = this.#init
     const [, base = key, selection] = VARIANT.exec(key) ?? []
     const request = waiting?.wanted.headers ?? { ...NOBODY, ...selectionIn(previous?.notes?.selection ?? selection) }
     const askedAt = Date.now()
@@ -212,9 +204,9 @@ export class OriginGroup {
     const confirmed = answer.status === 304 ? previous?.body : undefined
     if (confirmed !== undefined) answer.body.destroy()
     const isTooLarge = Number(valueOf(head.headers, 'content-length')) > maxBodyBytes
-    if (!mayKeep || isTooLarge || tags.length > MAX_TAGS || (relay.isMixed && !isPlain(head))) {
-      if (waiting === undefined) return this.#forOldMembers(head, answer, confirmed)
-      waiting.live.resolve({ ...head, ...asked, isKept: false, sentAge: ageIn(answer), body: confirmed ?? bodyOf(answer) })
+    if (!mayKeep || isTooLarge || tags.length > MAX_TAGS) {
+      if (waiting === undefined) answer.body.destroy()
+      else waiting.live.resolve({ ...head, ...asked, isKept: false, sentAge: ageIn(answer), body: confirmed ?? bodyOf(answer) })
       return undefined
     }
     const spool = confirmed === undefined ? new Spool(bodyOf(answer), maxBodyBytes) : undefined
@@ -223,15 +215,8 @@ export class OriginGroup {
     const body = confirmed ?? await spool?.whole
     if (body === undefined) return undefined
     context.setTtl(Math.max(OLD_FROM_THE_START, head.storedAt + head.fresh - Date.now()))
-    context.setTags(isPlain(head) || tags.length === MAX_TAGS ? tags : [...tags, FULL_TAG])
+    context.setTags(tags)
     return encodeEnvelope({ ...head, body })
-  }
-
-  /** Encodes an answer that is not kept, for members of protocol 1.0 to give their clients. Newer members see `isPassing`, and ask the origin themselves. */
-  async #forOldMembers (head: Head, answer: OriginAnswer, confirmed: Uint8Array | undefined): Promise<Uint8Array | undefined> {
-    const body = this.#init.relay.isMixed ? confirmed ?? await new Spool(bodyOf(answer), this.#init.maxBodyBytes).whole : undefined
-    answer.body.destroy()
-    return body === undefined ? undefined : encodeEnvelope({ ...head, notes: { isPassing: true }, body })
   }
 
   /** Returns the answer that the group has or loads for a key; undefined if this client has to ask the origin itself. */
@@ -239,7 +224,7 @@ export class OriginGroup {
     const group = this.#group as Group<Uint8Array>
     const { relay } = this.#init
     const begunAt = Date.now()
-    if (group.owner(key).self || relay.isMixed || this.#known.has(key) || group.peek(key) !== undefined) return this.#findHere(key, wanted)
+    if (group.owner(key).self || this.#known.has(key) || group.peek(key) !== undefined) return this.#findHere(key, wanted)
     const reply = await relay.ask(group, { key, ...wanted }, wanted.signal)
     if (reply === undefined) return undefined
     const answer = decodeEnvelope(reply)
@@ -286,7 +271,7 @@ export class OriginGroup {
 
   /** @throws LoadError when the origin failed @returns undefined when the answer is for others */
   #forClient (answer: ClientAnswer, key: string, wanted: Wanted): ClientAnswer | undefined {
-    const { isPassing = isMistaken(answer), isGuess = false, failure } = answer.notes ?? {}
+    const { isPassing = false, isGuess = false, failure } = answer.notes ?? {}
     if (isPassing) this.#passing.set(key, true)
     else if (failure !== undefined) throw new LoadError({ group: this.#init.name, key, cause: new Error(failure) })
     return isPassing || (isGuess && isPersonal(wanted.headers)) ? undefined : answer

@@ -4,7 +4,6 @@ import { expect } from 'chai'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { deflateSync, gzipSync } from 'node:zlib'
-import { relayOf } from '../../src/side-door/relay.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { HttpOrigin, closeDoors, openAt, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
@@ -249,7 +248,6 @@ describe('a side door in front of an origin', () => {
   it('gives the old answer within stale-if-error when the origin breaks off an answer that the owner was asked for', async () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=0, stale-if-error=600' }).end('old') })
     const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    await until(() => doors.every(({ cache }) => !relayOf(cache).isMixed))
     const { url } = doors.find(({ groups }) => groups.get('pages')?.owner('k').self === false) as OpenDoor
     const get = async (): Promise<unknown> => fetch(`${url}/v1/pages/k`).then(async response => [response.status, await response.text()])
     expect(await get()).to.deep.equal([200, 'old'])
@@ -262,8 +260,7 @@ describe('a side door in front of an origin', () => {
   it('says that the origin was asked when a store owns the key', async () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end('text') })
     const [, app] = await testNodes(2, { member: index => index === 0 ? { store: true } : { weight: 0 } })
-    const { url, cache } = await openAt(app as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    await until(() => !relayOf(cache).isMixed)
+    const { url } = await openAt(app as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const key of ['a', 'b', 'c', 'd', 'e']) {
       for (const wanted of [[' fwd=miss', false], [' hit', true]]) {
         const response = await fetch(`${url}/v1/pages/${key}`)
@@ -277,8 +274,7 @@ describe('a side door in front of an origin', () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60', 'content-encoding': 'gzip' }).end(gzipSync('text')) })
     const [first, worker] = await testNodes(2, { member: index => ({ weight: 1 - index, log: false }) })
     worker?.group('pages')
-    const { url, cache } = await openAt(first as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    await until(() => !relayOf(cache).isMixed, { timeout: 10_000, what: 'that the worker is not taken for a member of protocol 1.0' })
+    const { url } = await openAt(first as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (let i = 0; i < 2; i++) expect(await (await fetch(`${url}/v1/pages/k`)).text()).to.equal('text')
     expect(origin.asked).to.have.length(1)
   })

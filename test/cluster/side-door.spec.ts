@@ -315,8 +315,8 @@ describe('the safety of the side door', () => {
   it('asks no origin that leads back to it', async () => {
     const origin = await HttpOrigin.start((_request, response) => response.end())
     const door = await openDoor({ groups: { default: { origin: `${origin.url}/{key}` } } })
-    origin.handler = (_request, response) => {
-      fetch(`${door.url}/v1/default/other`, { headers: { 'cdn-loop': 'groupcache' } }).then(({ status }) => response.writeHead(status).end(), () => response.destroy())
+    origin.handler = ({ headers }, response) => {
+      fetch(`${door.url}/v1/default/other`, { headers: { 'cdn-loop': String(headers['cdn-loop']) } }).then(({ status }) => response.writeHead(status).end(), () => response.destroy())
     }
     expect((await fetch(`${door.url}/v1/default/k`)).status).to.equal(508)
     expect(origin.asked).to.deep.equal(['/k'])
