@@ -3,7 +3,7 @@
 /** This package's version, as in package.json. */
 export const VERSION = '0.1.0'
 
-/** Version of the wire protocols; part of every protocol id and of the gossip topic. The request protocol also has newer versions: see wire/frames.ts. */
+/** The version in the protocol id of member tables, and in the gossip topic. For requests, see wire/frames.ts. */
 export const PROTOCOL_VERSION = '1.0.0'
 
 export const DEFAULT_CLUSTER = 'default'
@@ -167,11 +167,8 @@ export const FLEETING_PER_SECOND = 4
 export const FLEETING_TIME = 2_000
 /** Hosts whose fleeting connections are counted. */
 export const MAX_FLEETING_HOSTS = 1_000
-/** Streams that one peer may have open at a time to swap member tables, and to offer values. */
+/** Streams that one peer may have open at a time to swap member tables. */
 export const MAX_TABLE_STREAMS = 4
-export const MAX_OFFER_STREAMS = 4
-/** Bytes of received offers that wait to be processed. Past this, the stream is not read. */
-export const MAX_WAITING_OFFER_BYTES = 1024 * 1024
 
 /** Up to this many offences within OFFENCE_WINDOW cost a peer only the stream on which it made them. After one more, the peer is refused. */
 export const MAX_FORGIVEN_OFFENCES = 2
@@ -254,11 +251,8 @@ export const SETTLE_PATIENCE = 2_000
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
-/** Keys that a member is offered, or asked for, in one step when there is no hurry. A process that has just started needs ten milliseconds for so many, and answers no get meanwhile. */
+/** Keys that a member is asked for in one step when there is no hurry. A process that has just started needs ten milliseconds for so many, and answers no get meanwhile. */
 export const FEW_KEYS = 64
-/** Most keys, and most bytes, that a member accepts in one offer. A single key has at most 64 KiB. */
-export const MAX_OFFER_KEYS = 256
-export const MAX_OFFER_MESSAGE_BYTES = 512 * 1024
 
 /** The group by which side doors ask each other; see side-door/relay.ts. It is no cache, and counts in no figures. Its name does not depend on a door's options, because the doors of a member may serve different groups. */
 export const RELAY_GROUP = 'side door: questions'

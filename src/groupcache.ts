@@ -528,7 +528,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #giveDay (): Promise<void> {
     const { bytes } = this.#figures.day
     const others = this.members.filter(({ self, weight, state }) => !self && weight > 0 && state === 'alive').map(({ peerId }) => this.#cluster.core.network.peer(peerId.toString()))
-    const heir = others.find(other => other.understands(DAY))
+    const heir = others.find(other => other.isAsked)
     if (bytes.length === 0 || heir === undefined) return
     await heir.call(DAY, bytes, { timeout: DAY_TIMEOUT }).catch((err: unknown) => { this.#log('nobody took over what the charts show of this member - %e', err) })
   }

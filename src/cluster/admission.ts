@@ -29,8 +29,8 @@ export interface AdmissionInit {
   network: Network
   ownAddresses: () => Multiaddr[]
   isOpen: () => boolean
-  /** Whether a peer is of another application. */
-  isOther: (record: MemberRecord) => boolean
+  /** Why a peer cannot be a member, by its own record; undefined = it can. */
+  refusal: (record: MemberRecord) => string | undefined
   /** A peer was reached and belongs to the cluster. */
   admit: (record: MemberRecord, byUser: boolean) => void
   /** Removes a member from this node's ring. */
@@ -151,7 +151,7 @@ export class Admission {
     const { dialler, exchange, network } = this.#init
     let connection: Connection | undefined
     const removals = this.#removals
-    let isOther = false
+    let refusal: string | undefined
     try {
       connection = await dialler.connect(address, signal)
       // a service may stop while its node goes on: the swap would wait for its next start
@@ -159,8 +159,8 @@ export class Admission {
       const { remotePeer } = connection
       if (remotePeer.equals(this.#init.self)) return remotePeer
       const record = await exchange.swap(remotePeer, signal)
-      isOther = this.#init.isOther(record)
-      if (isOther) throw new Error(`it is of another application, ${show(record.app)}, and neither has a \`cluster\` name`)
+      refusal = this.#init.refusal(record)
+      if (refusal !== undefined) throw new Error(refusal)
       await untilAborted(signal, network.peer(remotePeer).connect())
       const isRemoved = (): boolean => (this.#removedAt.get(record.id) ?? 0) > removals
       if (isRemoved()) throw new Error('it was removed meanwhile')
@@ -181,9 +181,9 @@ export class Admission {
       // the peer may be a member by now, through what it has sent on that connection
       const member = connection === undefined ? undefined : this.#init.view.get(connection.remotePeer.toString())
       if (member !== undefined && connection !== undefined) this.#noteWhere(address, connection.remoteAddr, member.peerId.toString(), member.multiaddrs.map(String))
-      const failure = new PeerUnreachableError(address.toString(), this.#explain(err, connection), err)
+      const failure = new PeerUnreachableError(address.toString(), refusal ?? this.#explain(err, connection), err)
       // both know of each other by now, and have nothing to say
-      if (isOther && connection !== undefined) dialler.abort(connection.remotePeer, failure)
+      if (refusal !== undefined && connection !== undefined) dialler.abort(connection.remotePeer, failure)
       throw failure
     }
   }

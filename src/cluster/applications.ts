@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { MAX_MEMBERS, MAX_NAME_BYTES } from '../constants.js'
+import { show } from '../errors.js'
 import { putLast } from '../limits.js'
 import { ofProcess } from '../tables/of-process.js'
 import type { MemberRecord } from '../membership/member-record.js'
@@ -49,29 +50,41 @@ export function thisApplication (): string | undefined {
   return own.name
 }
 
-/** Members of other applications that this node has met. */
-export class OtherApplications {
+/** Whether a peer's own record is of protocol 1.0 or 1.1. Since 1.2, every member announces its machine. */
+export function isOutdated ({ machine }: MemberRecord): boolean {
+  return machine === undefined
+}
+
+/** Peers that this node has met and refuses: those of other applications, and those of protocols 1.0 and 1.1. */
+export class RefusedPeers {
   readonly #own: string | undefined
-  readonly #onMet: (id: string, application: string) => void
+  readonly #onMet: (record: MemberRecord) => void
   /** At most MAX_MEMBERS. */
   readonly #members = new Map<string, true>()
 
   /** @param own - undefined where the user named the cluster: then its members belong together, whatever they run */
-  constructor (own: string | undefined, onMet: (id: string, application: string) => void) {
+  constructor (own: string | undefined, onMet: (record: MemberRecord) => void) {
     this.#own = own
     this.#onMet = onMet
   }
 
-  /** Whether a peer is of another application, by its own record. Such a peer is never a member here, even if another member lists it. */
-  noteIfOther ({ id, app }: MemberRecord): boolean {
-    if (this.#own === undefined || app === undefined || app === this.#own) {
+  /**
+   * Checks a peer's own record. A refused peer is never a member here, even if another member lists it.
+   *
+   * @returns why the peer is refused; undefined = it may be a member
+   */
+  check (record: MemberRecord): string | undefined {
+    const { id, app } = record
+    const isOther = this.#own !== undefined && app !== undefined && app !== this.#own
+    if (!isOther && !isOutdated(record)) {
       this.#members.delete(id)
-      return false
+      return undefined
     }
-    const isNew = !this.#members.has(id)
     putLast(this.#members, id, true, MAX_MEMBERS)
-    if (isNew) this.#onMet(id, app)
-    return true
+    this.#onMet(record)
+    return isOutdated(record)
+      ? 'it runs a release that is too old'
+      : `it is of another application, ${show(app)}, and neither has a \`cluster\` name`
   }
 
   has (id: string): boolean {

@@ -10,11 +10,10 @@ import { TIMINGS } from '../membership/detector.js'
 import { TableExchange, newsTopicOf, NewsTopic } from '../peer/member-news.js'
 import { hostAndPort, memberAddresses, peerIdOf } from '../peer/addresses.js'
 import { Dialler } from '../peer/dialler.js'
-import { OfferExchange } from '../peer/offer-exchange.js'
 import { Passage } from '../peer/passage.js'
 import { requestProtocols } from '../wire/frames.js'
 import { Admission, KeptAlive, KnownPeers, ManualMembers } from './admission.js'
-import { CachesHere, OtherApplications } from './applications.js'
+import { CachesHere, RefusedPeers, isOutdated } from './applications.js'
 import { handOver, RingCore, sayGoodbye } from './ring-core.js'
 import { Doorkeeper } from './doorkeeper.js'
 import { tellGroups } from './group-holders.js'
@@ -75,7 +74,6 @@ export class Cluster {
   readonly #init: ClusterInit
   readonly #dialler: Dialler
   readonly #exchange: TableExchange
-  readonly #offers: OfferExchange
   readonly #passage: Passage
   readonly #news: NewsTopic | undefined
   readonly #links: GossipLinks | undefined
@@ -86,7 +84,7 @@ export class Cluster {
   readonly #addresses: OwnAddresses
   readonly #doorkeeper: Doorkeeper
   readonly #warnings: NetworkWarnings
-  readonly #others: OtherApplications
+  readonly #refused: RefusedPeers
   /** Undefined where the user named the cluster, or its members. */
   readonly #cachesHere: CachesHere | undefined
   #topology: string | undefined
@@ -102,10 +100,7 @@ export class Cluster {
     // a peer that the user names becomes a member, whatever it runs
     const application = isManual ? undefined : init.application
     const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone }) }
-    this.#others = new OtherApplications(application, (id, other) => {
-      init.onOtherApplication(other)
-      if (this.view.get(id) !== undefined) this.#expelOther(id)
-    })
+    this.#refused = new RefusedPeers(application, other => { this.#refuse(other) })
     this.#cachesHere = application === undefined
       ? undefined
       : new CachesHere(self, group => {
@@ -127,12 +122,11 @@ export class Cluster {
     this.core = new RingCore({
       ...init,
       self: record,
-      mayJoin: id => !this.#others.has(id) && init.mayJoin?.(id) !== false,
+      mayJoin: id => !this.#refused.has(id) && init.mayJoin?.(id) !== false,
       isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
       takePlace: isManual || !init.isUnnamed || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
       strangers: () => this.#gossip?.strangers ?? [],
-      makeOffers: (id, offers, onTaken, signal) => this.#offers.offer(peerIdOf(id), offers, onTaken, signal),
       onRefused: id => { this.#hangUp(id, 'it is refused, for what it sent') },
       onReadmitted: id => { this.#readmit(id) },
       network: {
@@ -148,14 +142,6 @@ export class Cluster {
     })
     const { view, network, peers, roster } = this.core
     this.#doorkeeper = new Doorkeeper({ connectionManager: components.connectionManager, events: components.events, registrar: components.registrar, upgrader: components.upgrader, network })
-    this.#offers = new OfferExchange({
-      protocol: `${prefix}/hand-over/${PROTOCOL_VERSION}`,
-      dialler: this.#dialler,
-      registrar: components.registrar,
-      take: (peer, offer) => this.core.take(peer.toString(), offer),
-      network,
-      log
-    })
     this.#passage = new Passage({
       protocol: `${prefix}/passage/1.2.0`,
       dialler: this.#dialler,
@@ -174,7 +160,7 @@ export class Cluster {
       registrar: components.registrar,
       records: () => this.#members.records(),
       beforeTelling: peer => this.core.succession.meet(peer.toString()),
-      onRecords: (peer, records) => { if (!this.#others.noteIfOther(records[0] as MemberRecord)) this.#gossip?.learn(peer.toString(), records) },
+      onRecords: (peer, records) => { if (this.#refused.check(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records) },
       network,
       log
     })
@@ -187,7 +173,7 @@ export class Cluster {
       network,
       ownAddresses: () => components.addressManager.getAddresses(),
       isOpen: () => this.peers.isOpen,
-      isOther: record => this.#others.noteIfOther(record),
+      refusal: record => this.#refused.check(record),
       admit: (record, byUser) => { this.#admit(record, byUser) },
       expel: id => { this.#expel(id) },
       // with manual membership, a list of addresses says who the members are
@@ -220,7 +206,7 @@ export class Cluster {
       view,
       exchange: this.#exchange,
       mayPublish: () => this.core.succession.mayBeAnnounced,
-      isHeard: (author, news) => network.peer(author).grants('news') && !(news.id === author ? this.#others.noteIfOther(news) : this.#others.has(author)),
+      isHeard: (author, news) => network.peer(author).grants('news') && !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
       onLie: (id, what) => { network.peer(id).offend(what) },
       onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
@@ -239,7 +225,7 @@ export class Cluster {
   async start (): Promise<void> {
     const { components } = this.#init
     this.#isStarted = true
-    await Promise.all([this.core.network.start(), this.#exchange.start(), this.#offers.start(), this.#passage.start()])
+    await Promise.all([this.core.network.start(), this.#exchange.start(), this.#passage.start()])
     components.events.addEventListener('peer:disconnect', this.#onDisconnect)
     this.#doorkeeper.start()
     this.#topology = await components.registrar.register(this.#exchange.protocol, {
@@ -268,7 +254,7 @@ export class Cluster {
   /** Announces this node's groups and their terms, as they are now. */
   tellGroups (): void {
     const { groups, isStore } = this.#init
-    // a store announces no groups, so all members, also those of earlier releases, take it to have every group
+    // a store announces no groups, so all members take it to have every group
     if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
   }
 
@@ -334,7 +320,7 @@ export class Cluster {
     components.events.removeEventListener('peer:disconnect', this.#onDisconnect)
     this.#doorkeeper.stop()
     if (this.#topology !== undefined) components.registrar.unregister(this.#topology)
-    await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#offers.stop(), this.#passage.stop()])
+    await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#passage.stop()])
     // manual members stay: it was the user who named them
     if (this.#gossip !== undefined) this.view.clear()
   }
@@ -366,9 +352,16 @@ export class Cluster {
     this.#manual?.remove(id)
   }
 
-  /** Drops a peer of another application. This node had heard of it from a member that does not tell applications apart. */
-  #expelOther (id: string): void {
-    this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it is of another application'))
+  /** Warns of a refused peer, and drops it if this node has heard of it from a member that accepts it. */
+  #refuse (record: MemberRecord): void {
+    const { id, name, app = '' } = record
+    if (isOutdated(record)) {
+      this.#warnings.outdated(name)
+      // such a peer would take this node for a member as soon as it got a table or news from it
+      this.#hangUp(id, 'its release is too old')
+    } else this.#init.onOtherApplication(app)
+    if (this.view.get(id) === undefined) return
+    this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it is refused'))
     this.core.roster.drop(id, 'leave')
   }
 

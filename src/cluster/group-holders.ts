@@ -40,7 +40,7 @@ function tagsIn (told: string): ReadonlySet<string> {
 }
 
 export class GroupHolders {
-  /** The groups that each member announces. A member that announces nothing is taken to have every group: its version may be too old to announce them. */
+  /** The groups that each member announces. A member that announces nothing is taken to have every group. */
   readonly #told = new Map<string, { readonly text: string, readonly tags: ReadonlySet<string>, readonly terms: ToldTerms }>()
   /**
    * By member, groups that it has not announced but is expected to have: it was there when this node began them, and as a rule all

@@ -4,7 +4,7 @@ import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../constants.js'
 import { show, warningOf } from '../errors.js'
 import type { GroupTerms } from '../group/peers.js'
 
-/** Separators that occur in no group's tag, so members of earlier versions find no tag in the terms. */
+/** Separators that occur in no group's tag. */
 const BEGIN = '!'
 const BETWEEN = ','
 const END = ';'

@@ -33,6 +33,12 @@ export class NetworkWarnings {
     this.#once('GROUPCACHE_LARGE_PACKETS_LOST', other.name, `large packets between ${this.#self} and ${at(other)} are lost, though small ones arrive: look for an MTU that is too large, of an overlay network or a VPN; until then, what either has is loaded elsewhere for the other`)
   }
 
+  /** A peer speaks protocol 1.0 or 1.1. Only the first such peer is named. */
+  outdated (name: string): void {
+    this.#once('GROUPCACHE_MEMBER_TOO_OLD', '', `${this.#self} refuses ${name}, whose release of groupcache is too old: ` +
+      'upgrade all members to commit 34048f29 (version 0.1.0) first, and then to this version')
+  }
+
   /** An address leads to any of several members. */
   shared (address: string, members: readonly Party[]): void {
     this.#once('GROUPCACHE_SHARED_ADDRESS', address, `${address} leads to several members, such as ${members.map(({ name }) => name).join(' and ')}, and it is chance which of them find each other, and when: discover members by addresses of their own, in Kubernetes by a headless service (\`clusterIP: None\`), in docker swarm by \`tasks.NAME\``)

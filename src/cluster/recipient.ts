@@ -5,10 +5,9 @@
 //
 // keeper.ts is the other end.
 
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { Cargo } from './cargo.js'
 import { pause, rightAfter } from '../clock.js'
-import { COPIED_BYTES_PER_MS, FEW_KEYS, LEASE, MAX_ASKED_UNITS, MAX_COPIES_BYTES } from '../constants.js'
+import { COPIED_BYTES_PER_MS, LEASE, MAX_COPIES_BYTES } from '../constants.js'
 import { GroupNotFoundError } from '../errors.js'
 import { copyOfPacked, COPY, GIVE, writtenNow } from '../wire/messages.js'
 import { PackedValues } from '../wire/packed-values.js'
@@ -17,20 +16,14 @@ import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Coherence } from '../coherence/coherence.js'
 import type { GroupServer } from '../group/peers.js'
-import type { Offer, Taken } from '../peer/offer-exchange.js'
 import type { Others } from '../peer/port.js'
 import type { Copies, KeyOfGroup } from '../wire/messages.js'
 import type { Logger } from '@libp2p/interface'
-
-/** Makes offers to a member, one after the other. Rejects when it cannot be reached, or `signal` aborts. */
-export type MakeOffers = (id: string, offers: readonly Offer[], onTaken: (offer: Offer, taken: Taken) => void, signal: AbortSignal) => Promise<void>
 
 export interface RecipientInit {
   groups: ReadonlyMap<string, GroupServer>
   network: Pick<Others, 'peer'>
   coherence: Pick<Coherence, 'standing' | 'takeOverCheck'>
-  /** Used for members of earlier versions, which are offered keys and fetch the values themselves. */
-  makeOffers: MakeOffers
   /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
   pace: () => number
   /** Contact with the member has broken: this node would drop the values that wait for it if their keys moved again. */
@@ -236,9 +229,7 @@ export class Recipient {
     } catch (err) {
       this.#bond = 0
       takeBack()
-      if (isOwner && err instanceof UnsupportedProtocolError) {
-        await this.#offer()
-      } else if (err instanceof GroupNotFoundError) {
+      if (err instanceof GroupNotFoundError) {
         // when the member begins the group, the ring changes, and it is sent everything
         this.#drop(copies.group)
       } else {
@@ -374,23 +365,6 @@ export class Recipient {
     return undefined
   }
 
-  /** The member speaks an earlier version: this node offers it the keys that it owns now, and it fetches their values. Never rejects. */
-  async #offer (): Promise<void> {
-    const { makeOffers, onGiven, log } = this.#init
-    const { signal } = this.#giving
-    const offers = new Set<Offer>([...this.#gifts].flatMap(([group, keys]) => chunks(keys).map(keys => ({ group, keys }))))
-    this.#gifts.clear()
-    try {
-      await makeOffers(this.id, [...offers], (offer, taken) => {
-        offers.delete(offer)
-        onGiven(offer.group, offer.keys, new Set(offer.keys.filter((_key, i) => taken?.[i])), signal.aborted)
-      }, signal)
-    } catch (err) {
-      log('%s could not be offered what it owns now - %e', this.id, err)
-    }
-    for (const { group, keys } of offers) onGiven(group, keys, NOTHING, signal.aborted)
-  }
-
   /** The member has no such group. */
   #drop (group: string): void {
     for (const { done } of this.#awaited.filter(awaited => awaited.group === group)) done()
@@ -413,20 +387,6 @@ export class Recipient {
     this.#gifts.delete(group)
     if (keys !== undefined) this.#init.onGiven(group, [...keys], NOTHING, false)
   }
-}
-
-function chunks (keys: Iterable<string>): string[][] {
-  const found: string[][] = []
-  let units = Infinity
-  for (const key of keys) {
-    units += key.length
-    if (units > MAX_ASKED_UNITS || found.at(-1)?.length === FEW_KEYS) {
-      found.push([])
-      units = key.length
-    }
-    found.at(-1)?.push(key)
-  }
-  return found
 }
 
 function countOf (lots: ReadonlyMap<string, ReadonlySet<string>>): number {

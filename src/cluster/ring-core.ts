@@ -8,7 +8,7 @@ import { nothingFound } from '../wire/found-values.js'
 import { Answerers, servedBy } from '../peer/responder.js'
 import { Network } from '../peer/network.js'
 import { stringsOf } from '../tables/ascii-keys.js'
-import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, PROBE, REMOVE, SET, SETTLE, SET_IN_FORMAT, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
+import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, PING, PROBE, REMOVE, SET, SETTLE, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
 import { Keeper } from './keeper.js'
 import { NameCheck } from './readiness.js'
 import { Replicator } from './replicator.js'
@@ -24,9 +24,7 @@ import type { HandOverProgress } from '../interface/groupcache.js'
 import type { Figures, FiguresQuestion } from '../wire/figures.js'
 import type { Probed } from '../wire/messages.js'
 import type { WideRemoval } from '../coherence/removal-memory.js'
-import type { Offer } from '../peer/offer-exchange.js'
 import type { NetworkInit } from '../peer/network.js'
-import type { MakeOffers } from './recipient.js'
 import type { HandOverLimits } from './replicator.js'
 import type { NameCheckInit } from './readiness.js'
 import type { RosterInit } from './roster.js'
@@ -55,7 +53,6 @@ export interface RingCoreInit extends RosterInit {
   /** Another member reports that a dead member was dismissed: it is not coming back. */
   onDismiss?: ((member: { name: string, id: string }) => void) | undefined
   network: Pick<NetworkInit, 'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'>
-  makeOffers: MakeOffers
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
   /** See {@link Membership.strangers}. */
@@ -100,7 +97,7 @@ export class RingCore {
     this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
-    this.replicator = new Replicator({ ...shared, makeOffers: init.makeOffers, onProgress: init.onHandOver })
+    this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })
     this.peers = new RingPeers({ network: this.network, coherence: this.coherence, roster: this.roster, replicator: this.replicator, keeper: this.#keeper })
     this.succession = new Succession({ self: init.self, isFlexible: init.takePlace !== undefined, view, network: this.network, take: init.takePlace ?? (async () => {}), clock, log })
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
@@ -114,7 +111,6 @@ export class RingCore {
     return new Answerers(servedBy(groups, roster.view.denied, (member, group) => { roster.affirm(member, group) }))
       .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.serveRemove(ticket, removal, hop))
       .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
-      .on(SET_IN_FORMAT, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
       .on(STORE, (_peer, { ticket, replacement, hop }) => this.coherence.serveStore(ticket, replacement, hop))
       .on(FORGET, (peer, { ticket, removal }) => this.coherence.serveForget(peer, ticket, removal))
       .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.serveRemove(ticket, removal, hop))
@@ -122,14 +118,12 @@ export class RingCore {
       // where answers are traced, each key has a trace of its own
       .on(GET_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys))
       .on(TAKE_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys)))
-      .on(CLAIM, (peer, { group, key }, stream) => this.#group(group).grant(key, peer, stream))
-      .on(NUMBERED_CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
+      .on(CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
       .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))
       .on(WAITS, (_peer, { group, key }) => this.#group(group).waitsOf(key))
       .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).keysFrom(from, prefix))
       .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
       .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
-      .on(NOTHING_LEFT, (_peer, { group, ring }) => !groups.has(group) || (ring === this.roster.past.markOf(group) && groups.get(group)?.memory.hasMoved !== true))
       .on(COPY, (peer, copies) => this.#keeper.take(peer, copies, false))
       .on(GIVE, (peer, copies) => {
         this.#checkMember(peer)
@@ -252,13 +246,6 @@ export class RingCore {
     this.#returned(TAKE_OVER_WINDOW)
   }
 
-  /** Takes over the values that a member offers for keys that this node owns now. @throws GroupNotFoundError @throws PeerUnreachableError when it is no member */
-  async take (from: string, { group, keys }: Offer): Promise<boolean[]> {
-    this.#checkMember(from)
-    await this.coherence.toldAll()
-    return this.#group(group).adopt(keys, from)
-  }
-
   #checkMember (id: string): void {
     if (this.view.get(id) === undefined) throw new PeerUnreachableError(id, 'it is no member')
   }
@@ -368,8 +355,7 @@ export class RingPeers extends GroupRing implements Peers {
   }
 
   lacksLoader (member: string): boolean {
-    // a member of an earlier release announces no groups either, but is no store
-    if (this.#init.roster.view.isSilent(member) && this.network.peer(member).understands({ minor: 2 }) !== false) return false
+    if (this.#init.roster.view.isSilent(member)) return false
     if (this.#group !== undefined) this.#init.roster.rest(member, this.#group)
     return true
   }

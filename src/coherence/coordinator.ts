@@ -8,7 +8,7 @@
 
 import { INVALIDATION_TIMEOUT, LEASE } from '../constants.js'
 import { ConnectionLostError } from '../errors.js'
-import { removing, setting } from '../wire/messages.js'
+import { removing, SET } from '../wire/messages.js'
 import { concerns, namesOf } from '../wire/removal.js'
 import { digestOf } from './announcer.js'
 import { Tickets } from './removal-memory.js'
@@ -96,7 +96,7 @@ export class Coordinator {
     if (this.#isOverdue(ticket, replacement)) return this.remove(ticket, removal, hop)
     const owner = ring.owner(key, name)
     if (hop === 'owner' && owner !== undefined && owner !== ring.self) {
-      return network.peer(owner).call(setting(replacement), { ticket, replacement, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT }).then(() => 0)
+      return network.peer(owner).call(SET, { ticket, replacement, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT }).then(() => 0)
     }
     const holder = group(name)
     return this.#once(ticket, this.#coordinate(ticket, removal, () => {

@@ -4,7 +4,7 @@ import { pause, rightAfter } from '../clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../errors.js'
 import { LargePacketsLostError } from '../peer/port.js'
-import { STORE, removing, setting } from '../wire/messages.js'
+import { SET, STORE, removing } from '../wire/messages.js'
 import { namesOf } from '../wire/removal.js'
 import { digestOf } from './announcer.js'
 import { groupByOwner } from './coordinator.js'
@@ -195,7 +195,7 @@ export class Remover {
 
   async #setAt (id: string, ticket: Ticket, replacement: Replacement, hop: Hop): Promise<number> {
     const { ring, coordinator } = this.#init
-    return id === ring.self ? coordinator.set(ticket, replacement, hop) : this.#send(setting(replacement), id, { ticket, replacement, hop })
+    return id === ring.self ? coordinator.set(ticket, replacement, hop) : this.#send(SET, id, { ticket, replacement, hop })
   }
 
   async #storeAt (id: string, ticket: Ticket, replacement: Replacement, hop: Hop): Promise<void> {

@@ -12,7 +12,7 @@ import { pause, untilNextRound } from '../clock.js'
 import { CONNECT_PAUSE, MAX_ASKED } from '../constants.js'
 import { ConnectionLostError, GroupNotFoundError, OverloadedError, isLoadFailure } from '../errors.js'
 import { Flights } from '../flight/flights.js'
-import { NUMBERED_CLAIM, PING, SETTLE } from '../wire/messages.js'
+import { CLAIM, SETTLE } from '../wire/messages.js'
 import { oldAt } from './other-loaders.js'
 import { NotMadeError, joinable } from './own-loads.js'
 import type { GroupMemory } from '../cache/group-memory.js'
@@ -46,17 +46,14 @@ export interface ClaimsInit<V> {
   log: Logger
 }
 
-/** A claim that this member has given, as the owner. @param number - see {@link NUMBERED_CLAIM} */
+/** A claim that this member has given, as the owner. @param number - see {@link CLAIM} */
 interface Given<V> { readonly holder: string, readonly number: number | undefined, readonly flight: Flight<Entry<V>>, readonly timer: Timer }
 
-/** A claim that this member holds. It has no id if the owner cannot be asked, or speaks protocol 1.0: then only the maker gets the value. */
+/** A claim that this member holds. It has no id if the owner cannot be asked: then only the maker gets the value. */
 export interface Held { readonly owner: string, readonly id: ClaimId | undefined }
 
 /** Stands in for a claim when a caller makes a value without asking the owner. */
 export const UNCLAIMED: Held = { owner: '', id: undefined }
-
-/** From this protocol on, an odd claim id means that the owner has an old value. */
-const OLD_IN_CLAIM = { minor: 2 } as const
 
 /** How often a member asks again for a claim whose answer was lost, in order to give the claim back. */
 const GIVE_BACK_TRIES = 5
@@ -87,7 +84,7 @@ export class Claims<V> {
 
   // ---- as the owner ----
 
-  /** @param stream - the stream on which the holder asked @param number - see {@link NUMBERED_CLAIM} @returns 0 when the holder has to look again */
+  /** @param stream - the stream on which the holder asked @param number - see {@link CLAIM} @returns 0 when the holder has to look again */
   async grant (key: string, holder: string, stream?: { readonly isClosed: boolean }, number?: number): Promise<ClaimId> {
     const { cache, loads: { flights }, peers, clock } = this.#init
     const wasOwner = peers.isOwner(key)
@@ -181,7 +178,7 @@ export class Claims<V> {
       for (let asked = 1; ; asked++) {
         const number = ++claimsAsked
         try {
-          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(NUMBERED_CLAIM, { group: name, key, number })
+          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(CLAIM, { group: name, key, number })
           return id === 0 ? undefined : { owner, id }
         } catch (err) {
           if (!peers.isOpen) throw new NotStartedError(`group ${name}: the node was stopped`)
@@ -209,10 +206,7 @@ export class Claims<V> {
     for (let tries = 1; tries <= GIVE_BACK_TRIES && peers.isOpen && peers.members.includes(owner); tries++) {
       try {
         const peer = peers.network.peer(owner)
-        await peer.call(PING, undefined)
-        // an earlier release does not know the claim by its number, and would give this member a second one
-        if (peer.understands(NUMBERED_CLAIM) !== true) return
-        const id = await peer.call(NUMBERED_CLAIM, { group: name, key, number })
+        const id = await peer.call(CLAIM, { group: name, key, number })
         if (id !== 0) await peer.call(SETTLE, { group: name, id, made: undefined })
         return
       } catch (err) {
@@ -290,7 +284,8 @@ export class Claims<V> {
     let made: Loaded | Entry<V> | undefined
     let isTried = false
     try {
-      const old = held.owner === owner && owner !== peers.self && this.#tellsOfOld(held) ? await oldAt(owner, key, flight, this.#init) : undefined
+      // an odd id says that the owner has an old value
+      const old = held.owner === owner && owner !== peers.self && (held.id ?? 0) % 2 === 1 ? await oldAt(owner, key, flight, this.#init) : undefined
       // the key, or a tag of the value, may be removed while this waits for its turn, and while the value is made
       const stillOld = (): Old<V> | undefined => old !== undefined && flight.mayKeep(old.tags) ? old : undefined
       flight.throwIfAborted()
@@ -314,10 +309,5 @@ export class Claims<V> {
       if (isForNow && !isAlone && !flight.detached && mayAnswerOld()) peers.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => { log('an old value could not be removed - %e', err) })
       await this.end(held, made instanceof Entry || isForNow ? undefined : made)
     }
-  }
-
-  /** Whether the owner may have an old value. Owners of protocol 1.1 do not say, so they always may. */
-  #tellsOfOld ({ owner, id }: Held): boolean {
-    return id !== undefined && (id % 2 === 1 || this.#init.peers.network.peer(owner).understands(OLD_IN_CLAIM) !== true)
   }
 }

@@ -2,12 +2,8 @@
 
 import { AnyCodec } from '../codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../codec/built-in.js'
-import { messagePack } from '../codec/message-pack.js'
-import { DEFAULT_FORMAT } from '../constants.js'
 import { CodecError, ValueTooLargeError, show, warningOf } from '../errors.js'
 import type { GroupSettings } from './settings.js'
-
-const released = messagePack<unknown>()
 
 /** Groups that were already warned that their loaders return instances of classes. */
 const warned = new Set<string>()
@@ -64,43 +60,24 @@ export class Encoder<V> {
     process.emitWarning(`group ${show(this.#group)}: ${what}. Return plain data from the loader, or give the group a codec that makes instances`, warningOf('GROUPCACHE_CLASS_INSTANCE'))
   }
 
-  /**
-   * Whether another member wrote a value in this group's format. Members of protocol 1.0 name no format, so two ambiguous cases are refused: a single byte that is a digit
-   * in JSON and another number in MessagePack; and, in a group of raw bytes, a value that is valid MessagePack to its last byte.
-   *
-   * @param format - undefined if the member names no format
-   */
-  acceptFormat (format: string | undefined, bytes: Uint8Array): boolean {
+  /** Whether another member's format is this group's. A store adopts the first format that it expects. */
+  acceptFormat (format: string): boolean {
     const { codec } = this.#settings
-    if (codec instanceof AnyCodec) {
-      const isTaken = codec.takes(format ?? DEFAULT_FORMAT)
-      this.format = codec.format
-      return isTaken
-    }
-    if (format !== undefined) return format === this.format
-    if (this.format === 'bytes') return !isMessagePack(bytes)
-    const [byte = 0] = bytes
-    return !(bytes.byteLength === 1 && byte >= 48 && byte <= 57 && [DEFAULT_FORMAT, 'json'].includes(this.format))
+    if (!(codec instanceof AnyCodec)) return format === this.format
+    const isTaken = codec.takes(format)
+    this.format = codec.format
+    return isTaken
   }
 
   /** Whether another member's value can be stored here. If the format has no name, this tries to decode the value. */
-  isReadable (format: string | undefined, bytes: Uint8Array): boolean {
-    if (!this.acceptFormat(format, bytes)) return false
-    if ((format !== undefined && format !== '') || this.#settings.codec instanceof AnyCodec) return true
+  isReadable (format: string, bytes: Uint8Array): boolean {
+    if (!this.acceptFormat(format)) return false
+    if (format !== '' || this.#settings.codec instanceof AnyCodec) return true
     try {
       this.#settings.codec.decode(new Uint8Array(bytes))
       return true
     } catch {
       return false
     }
-  }
-}
-
-function isMessagePack (bytes: Uint8Array): boolean {
-  try {
-    released.decode(new Uint8Array(bytes))
-    return true
-  } catch {
-    return false
   }
 }

@@ -1,6 +1,6 @@
 // A group as its users see it: checks their arguments, and passes the work to CacheGroup or the cluster.
 
-import { InvalidParametersError, TimeoutError, UnsupportedProtocolError } from '@libp2p/interface'
+import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
 import { GroupNotFoundError, show } from '../errors.js'
 import { Cancellation, abortReason, onAbortOf, untilAborted } from '../flight/abort-signal.js'
@@ -164,14 +164,14 @@ export class GroupHandle<V> implements Group<V> {
     this.#group.checkOpen()
     const known = await this.#ageOf(key)
     if (known !== undefined && known.ttl > 0) return true
-    // the owner may not report a value that exists: while the ring changes, or if it speaks protocol 1.0
+    // the owner may not report a value that exists while the ring changes
     const { load, loadMany } = this.#group.settings
     // a get would run the loader, be it that of another member
     const isLoaded = load !== undefined || loadMany !== undefined || this.#init.peers.loadedUnder(key) !== undefined
     return !isLoaded && await this.get(key) !== undefined
   }
 
-  /** Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that speaks protocol 1.0, or has gone, gives undefined. */
+  /** Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that has gone gives undefined. */
   async #ageOf (key: string): Promise<Age | undefined> {
     const { peers } = this.#init
     const owner = peers.owner(key) ?? peers.self
@@ -203,13 +203,13 @@ export class GroupHandle<V> implements Group<V> {
     for (const key of strays) if (!members.includes(peers.owner(key) ?? '')) yield key
   }
 
-  /** Asks a member for a page of its keys. A member that lacks the group, speaks protocol 1.0, or has left, lists none. */
+  /** Asks a member for a page of its keys. A member that lacks the group or has left lists none. */
   async #keysOf (id: string, prefix: string, from: number): Promise<KeysPage> {
     const { peers } = this.#init
     try {
       return await peers.network.peer(id).call(KEYS, { group: this.name, prefix, from })
     } catch (err) {
-      if (err instanceof UnsupportedProtocolError || err instanceof GroupNotFoundError || !peers.members.includes(id)) return { keys: [], next: 0 }
+      if (err instanceof GroupNotFoundError || !peers.members.includes(id)) return { keys: [], next: 0 }
       throw err
     }
   }

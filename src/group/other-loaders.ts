@@ -5,9 +5,9 @@
 // The second step never joins a load that is under way there: the key may have been removed since that load began, and that member may be the last to hear of the removal.
 
 import { Entry } from '../cache/entry.js'
-import { MAX_ASKED, TAKE_OVER_WINDOW } from '../constants.js'
+import { MAX_ASKED } from '../constants.js'
 import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure, messageOf } from '../errors.js'
-import { PING, WAITS } from '../wire/messages.js'
+import { WAITS } from '../wire/messages.js'
 import type { GroupMemory } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Abortable } from '../flight/abort-signal.js'
@@ -17,9 +17,6 @@ import type { Encoder } from './encoder.js'
 import type { Loaded } from './local-loader.js'
 import type { Peers } from './peers.js'
 import type { Logger } from '@libp2p/interface'
-
-/** The protocol that has the 'load' request. Members of earlier protocols are asked for the value as if they stood in for the owner. */
-const LOADING = { minor: 2 } as const
 
 export interface OtherLoadersInit<V> {
   name: string
@@ -72,18 +69,12 @@ export class OtherLoaders<V> {
 
   async #loadAt (id: string, key: string, caller: Abortable): Promise<Loaded | undefined> {
     const { name, cache, encoder, peers, clock } = this.#init
-    const peer = peers.network.peer(id)
-    // the ping throws if no stream opens. Without it, this node would treat the member as an earlier version, and keep the value for seconds only
-    if (peer.understands(LOADING) === undefined) await peer.call(PING, undefined)
-    const isNew = peer.understands(LOADING) === true
-    // a member of an earlier protocol may join a load that began earlier, so its value is kept only if nothing was removed lately
-    const check = isNew ? undefined : peers.takeOverCheck({ id, since: clock.now() - TAKE_OVER_WINDOW }, name, key, 0)
-    const value = await peer.fetch(name, key, isNew ? cache.outdated(key, clock.now()) === undefined ? 'load' : 'reload' : 'forwarded', { caller })
+    const ask = cache.outdated(key, clock.now()) === undefined ? 'load' : 'reload'
+    const value = await peers.network.peer(id).fetch(name, key, ask, { caller })
     if (value === undefined) return undefined
     const { bytes, ttl, tags, format } = value
     if (!encoder.isReadable(format, bytes)) throw new Error(`${id} writes values of this group in another format`)
-    const mayKeep = isNew || (typeof check === 'function' && check(tags))
-    return { bytes: new Uint8Array(bytes), ttl, tags, isForNow: (ttl === 0 && !(isNew && value.mayKeep)) || !mayKeep }
+    return { bytes: new Uint8Array(bytes), ttl, tags, isForNow: ttl === 0 && !value.mayKeep }
   }
 
   /** Asks the member that loads `key` for this member which keys its load waits for. */
@@ -94,18 +85,13 @@ export class OtherLoaders<V> {
   }
 }
 
-/** The result of asking one member to load. 'too old' = its protocol has no such request. */
-export type LoadedAt<V> = { readonly value: V } | 'no loader' | 'too old'
+/** The result of asking one member to load. */
+export type LoadedAt<V> = { readonly value: V } | 'no loader'
 
 /** Has one member run its loader, whoever owns the key. Nobody keeps the value. @throws the loader's error, or the reason why the member could not be asked */
 export async function loadAt<V> (id: string, key: string, caller: Abortable, { name, peers, decode }: { name: string, peers: Peers, decode: (entry: Entry<V>) => V }): Promise<LoadedAt<V>> {
-  const peer = peers.network.peer(id)
-  if (peer.understands(LOADING) === undefined) await peer.touch()
-  const understands = peer.understands(LOADING)
-  if (understands === undefined) throw new PeerUnreachableError(id, 'there is no stream to it')
-  if (!understands) return 'too old'
   try {
-    const found = await peer.fetch(name, key, 'load', { caller })
+    const found = await peers.network.peer(id).fetch(name, key, 'load', { caller })
     return found === undefined ? 'no loader' : { value: decode(new Entry<V>(new Uint8Array(found.bytes), found.tags)) }
   } catch (err) {
     if (err instanceof GroupNotFoundError) return 'no loader'

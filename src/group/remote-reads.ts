@@ -106,7 +106,7 @@ export class RemoteReads<V> {
       return
     }
     const { cache, peers, counts, encoder } = this.#init
-    if (value.format !== encoder.format && !encoder.acceptFormat(value.format, value.bytes)) {
+    if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
       this.failed(member, MAX_ASKED, flight, new Error(`${member} writes values of this group in another format`))
       return
     }

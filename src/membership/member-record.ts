@@ -25,7 +25,7 @@ export interface MemberRecord {
   readonly groups?: string
   /** The part of the network that the member runs in, as the user named it. */
   readonly zone?: string
-  /** The same for all processes of one machine; absent = the member runs an earlier version. */
+  /** The same for all processes of one machine. */
   readonly machine?: string
 }
 

@@ -13,11 +13,8 @@ export class Account {
   /** Removals are counted separately: see {@link Message.lane}. */
   readonly removals = new Lane(false)
   readonly share = new Share()
-  /** Offers have their own share of time: a member that hands over its values still sends and answers requests meanwhile. */
-  readonly offerShare = new Share()
-  /** How many streams the peer has open for table swaps, and for offers. */
+  /** How many streams the peer has open for table swaps. */
   tables = 0
-  offers = 0
   /** One function per stream of the peer: returns the bytes of large values that wait to be sent on it. */
   readonly #queues = new Set<() => number>()
   /** By group, the size in bytes of the last large value that found no room. Deleted once there is room for it. */
@@ -65,7 +62,7 @@ export class Account {
 
   /** Whether the peer has nothing under way and its full allowance, so that this account equals a new one. */
   get isIdle (): boolean {
-    return this.requests.open + this.removals.open + this.tables + this.offers + this.#queues.size === 0 && this.#allowance.isWhole(this.#clock.now())
+    return this.requests.open + this.removals.open + this.tables + this.#queues.size === 0 && this.#allowance.isWhole(this.#clock.now())
   }
 }
 

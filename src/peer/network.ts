@@ -29,7 +29,6 @@ import type { Others, CallOptions, FetchOptions, Other, Receiver } from './port.
 import type { Lease } from '../cache/lease.js'
 import type { Ask, Value } from '../wire/ask.js'
 import type { Message, Probed, RateName } from '../wire/messages.js'
-import type { Minor } from '../wire/frames.js'
 import type { Answerers } from './responder.js'
 import type { Requester, OrFailure } from './requester.js'
 import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
@@ -46,7 +45,7 @@ export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 
 }
 
 /** A peer needs one stream to us; a few more are taken while an old one is being closed. */
-const MAX_INBOUND_STREAMS = 8
+const STREAM_LIMITS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
 /** Below this number of peers, none is forgotten. */
 const FEW = 64
 
@@ -101,7 +100,7 @@ export class Network implements Others {
   async start (): Promise<void> {
     this.#isStarted = true
     const { protocols, registrar } = this.#init
-    await Promise.all([...protocols.map(protocol => registrar.handle(protocol, this.#onStream, { maxInboundStreams: MAX_INBOUND_STREAMS, maxOutboundStreams: MAX_INBOUND_STREAMS })), this.#relay?.start()])
+    await Promise.all([...protocols.map(protocol => registrar.handle(protocol, this.#onStream, STREAM_LIMITS)), this.#relay?.start()])
   }
 
   /** Rejects all pending requests. */
@@ -343,7 +342,7 @@ export class Peer implements Other {
   /**
    * Sends any request but a get. A request whose stream was lost is sent once more (see ValueRequest.reject in requester.ts); every kind may be repeated.
    *
-   * @throws UnsupportedProtocolError when the peer does not know this request; else the peer's error, or the reason why the peer could not be asked
+   * @throws the peer's error, or the reason why the peer could not be asked
    */
   call<Q, A> (message: Message<Q, A>, question: Q, { timeout, evenIfGivenUp = message.reachesGivenUp }: CallOptions = {}): Promise<A> {
     const requester = async (): Promise<Requester> => {
@@ -401,12 +400,6 @@ export class Peer implements Other {
   /** Opens the stream, so that the first request does not wait for it. @throws PeerUnreachableError */
   async connect (): Promise<void> {
     await this.#link.requester()
-  }
-
-  /** See {@link Other.understands}; {@link connect} opens the stream as well. */
-  understands ({ minor }: { readonly minor: Minor }): boolean | undefined {
-    const { open } = this.#link
-    return open === undefined ? undefined : open.minor >= minor
   }
 
   readonly #askAgain = (request: ValueRequest, err: ConnectionLostError): void => {
@@ -546,7 +539,7 @@ export class Peer implements Other {
     else if (this.#link.via === undefined) this.#link.open?.close(reason)
   }
 
-  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes its connections, or takes no streams any more: one of an earlier release serves its copies until then. */
+  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes its connections, or takes no streams any more. */
   setLeaving (isLeaving: boolean): void {
     this.#leaving = isLeaving ? Promise.withResolvers() : undefined
   }

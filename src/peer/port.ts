@@ -6,7 +6,6 @@ import type { Lease } from '../cache/lease.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { Ask, Value } from '../wire/ask.js'
 import type { Message } from '../wire/messages.js'
-import type { Minor } from '../wire/frames.js'
 import type { PeerId } from '@libp2p/interface'
 
 /** The network between a peer and this node loses large packets, and the message would need them. */
@@ -35,8 +34,6 @@ export interface Other {
   readonly lastContact: number | undefined
   /** The peer's host says that nothing listens there any more: the process is gone, with all that it held. */
   readonly isGone: boolean
-  /** Whether the peer understands protocol 1.`minor`. Undefined while there is no stream to it: call {@link touch} first. */
-  understands (kind: { readonly minor: Minor }): boolean | undefined
   /** Asks for a value without creating a promise. `receiver` may be called before this returns. */
   ask (group: string, key: string, ask: Ask, receiver: Receiver): void
   /**
@@ -46,7 +43,7 @@ export interface Other {
    * could not be asked.
    */
   fetch (group: string, key: string, ask: Ask, options?: FetchOptions): Promise<Value | undefined>
-  /** Sends any request but a get. Rejects with the peer's error, or the reason why the peer could not be asked; UnsupportedProtocolError = it does not know this request. */
+  /** Sends any request but a get. Rejects with the peer's error, or the reason why the peer could not be asked. */
   call<Question, Answer> (message: Message<Question, Answer>, question: Question, options?: CallOptions): Promise<Answer>
   /**
    * Returns the lease for a value that was loaded in the peer's place: the one that contact with the peer gives. 'dead' = the peer is certainly dead. 'lost' = it can neither

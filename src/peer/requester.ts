@@ -1,11 +1,10 @@
 // The asking end of a stream: many requests in flight, told apart by id.
 
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { listenShortly } from '../libp2p/short-cut.js'
 import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { FrameReader } from '../wire/frame-reader.js'
-import { FrameType, failedFrame, idOf, typeOf, readBare, readFailure, readValue, minorOf } from '../wire/frames.js'
+import { FrameType, failedFrame, idOf, typeOf, readBare, readFailure, readValue } from '../wire/frames.js'
 import { PING, readFrame, writeFrame } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { Contact, Silence, SilenceWatch } from './contact.js'
@@ -18,7 +17,6 @@ import type { Clock } from '../clock.js'
 import type { Observer, RpcTrace } from '../tracing.js'
 import type { Message } from '../wire/messages.js'
 import type { Rooms } from '../wire/rooms.js'
-import type { Minor } from '../wire/frames.js'
 import type { Ask, Value } from '../wire/ask.js'
 import type { FrameWriter } from '../wire/frame-writer.js'
 import type { Receiver } from './port.js'
@@ -49,8 +47,6 @@ const MIN_HALF = 8
 const IDLE_AFTER = 10_000
 
 export class Requester {
-  /** What the peer understands on this stream. */
-  readonly minor: Minor
   readonly #stream: Stream
   readonly #clock: Clock
   readonly #onClose: (err: Error) => void
@@ -70,7 +66,6 @@ export class Requester {
   readonly #silence: Silence | undefined
 
   constructor ({ stream, peer, clock, timeout, observer, rooms, onClose, onSilence }: RequesterInit) {
-    this.minor = minorOf(stream)
     this.#stream = stream
     this.#clock = clock
     this.#usedAt = clock.now()
@@ -168,13 +163,10 @@ export class Requester {
     return silence?.isOn === true && (request.waits === 'briefly' || (request.waits === 'long' && silence.isLong))
   }
 
-  /** Sends any request but a GET. @throws UnsupportedProtocolError when the peer does not know this request */
+  /** Sends any request but a GET. */
   call<Q, A> (message: Message<Q, A>, question: Q): Promise<OrFailure<A>> {
-    let known: typeof message | undefined = message
-    while (known !== undefined && known.minor > this.minor) known = known.instead as typeof message | undefined
-    if (known === undefined) return Promise.reject(new UnsupportedProtocolError(`the peer speaks protocol 1.${this.minor}, which has no request called ${message.name}`))
-    if (this.#isInVain(known)) return Promise.reject(silent(this.#contact.lease.peer))
-    const call = new Call(known, question)
+    if (this.#isInVain(message)) return Promise.reject(silent(this.#contact.lease.peer))
+    const call = new Call(message, question)
     if (message.type === PING.type) this.#lastPing = call
     this.#send(call, message.isUrgent === true ? undefined : message.lane === 'requests' ? MAX_PENDING_REQUESTS : Infinity)
     return call.answer

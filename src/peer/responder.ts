@@ -3,7 +3,7 @@
 import { AbortError } from '@libp2p/interface'
 import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, REJOIN_TIME, UNREAD_PATIENCE } from '../constants.js'
 import { GroupNotFoundError, ProtocolViolationError, messageOf, OverloadedError } from '../errors.js'
-import { FrameType, idOf, readBare, readGet, readTrace, typeOf, MAX_UNCUT_BYTES, Status, idAfter, minorOf } from '../wire/frames.js'
+import { FrameType, idOf, readBare, readGet, readTrace, typeOf, MAX_UNCUT_BYTES, Status, idAfter } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { FairTurns, LOAD_CHARGE, Inlet } from './fair-turns.js'
@@ -15,7 +15,6 @@ import { toKeep } from '../wire/ask.js'
 import { SERVE, traced } from '../tracing.js'
 import type { Clock } from '../clock.js'
 import type { Rooms } from '../wire/rooms.js'
-import type { Minor } from '../wire/frames.js'
 import type { Account, Lane } from './account.js'
 import type { Rest } from './fair-turns.js'
 import type { Abortable } from '../flight/abort-signal.js'
@@ -46,8 +45,6 @@ export interface ResponderInit {
 }
 
 export class Responder {
-  /** What the peer understands, and may ask, on this stream. */
-  readonly minor: Minor
   /** The peer id of the other end. */
   readonly peer: string
   /** {@link Clock.now}. */
@@ -72,7 +69,6 @@ export class Responder {
   #isClosed = false
 
   constructor ({ stream, peer, account, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(clock), checkSize, onClose }: ResponderInit) {
-    this.minor = minorOf(stream)
     this.#stream = stream
     this.peer = peer
     this.#answers = answers
@@ -89,7 +85,7 @@ export class Responder {
       onSent: () => { this.#touch() },
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
-    this.#replies = new Replies(this.#outbox, account, this.minor, checkSize)
+    this.#replies = new Replies(this.#outbox, account, checkSize)
     this.#gets = new ServedGets({ peer, account, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
     this.#leaveQueue = account.addQueue(() => this.#outbox.frames.longBytes)
     this.#ready = ready
@@ -187,7 +183,7 @@ export class Responder {
   }
 
   #answer (frame: Buffer, id: number): void {
-    const answerer = this.#answers.to(typeOf(frame), this.minor)
+    const answerer = this.#answers.to(typeOf(frame))
     if (answerer === undefined) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where a request belongs`)
     const { message, handle } = answerer
     const { lane, rate } = message
@@ -211,14 +207,12 @@ const REFUSED_BYTES = 4_096
 export class Replies {
   readonly #outbox: Pick<Outbox, 'frames' | 'flushSettled'>
   readonly #account: Pick<Account, 'spend' | 'checkLong'>
-  readonly #minor: Minor
   readonly #checkSize: (bytes: number) => void
   #isClosed = false
 
-  /** @param account - what the peer has under way on all its streams @param minor - the protocol version that the peer understands */
-  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, account: Pick<Account, 'spend' | 'checkLong'>, minor: Minor, checkSize = (_bytes: number): void => {}) {
+  /** @param account - what the peer has under way on all its streams */
+  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, account: Pick<Account, 'spend' | 'checkLong'>, checkSize = (_bytes: number): void => {}) {
     this.#checkSize = checkSize
-    this.#minor = minor
     this.#outbox = outbox
     this.#account = account
   }
@@ -269,13 +263,13 @@ export class Replies {
     }
     this.#checkSize(value.bytes.byteLength)
     if (value.bytes.byteLength > MAX_UNCUT_BYTES) this.#account.checkLong(group, value.bytes.byteLength)
-    frames.value(id, value, this.#minor)
+    frames.value(id, value)
   }
 
   fail (id: number, err: unknown): void {
     if (this.#isClosed) return
     const { status, message, details } = toFailure(err)
-    this.#outbox.frames.failed(id, status, message, this.#minor === 0 ? undefined : details)
+    this.#outbox.frames.failed(id, status, message, details)
   }
 }
 
@@ -482,9 +476,8 @@ export class Answerers {
     return this
   }
 
-  /** The answerer for a frame type on a stream of protocol 1.`minor`; undefined = that protocol has no such request. */
-  to (type: number, minor: Minor): Answerer<unknown, unknown> | undefined {
-    const answerer = this.#byType.get(type)
-    return answerer === undefined || answerer.message.minor > minor ? undefined : answerer
+  /** The answerer for a frame type; undefined = there is no such request. */
+  to (type: number): Answerer<unknown, unknown> | undefined {
+    return this.#byType.get(type)
   }
 }

@@ -7,8 +7,7 @@ import type { HashRing, RingPeer } from './hash-ring.js'
  * The owner comes first. With two copies the next in line in another zone follows, else the next one on another machine, else the next one: a machine that dies
  * takes all its members with it. All members get the same result, since each announces where it runs.
  *
- * A member of an earlier version announces no machine, and looks for second copies only in its own memory. So where the owner or its successor is such a member, the
- * successor has the copy.
+ * While the machine of the owner or of its successor is not known, the successor has the copy.
  *
  * @param ring - the ring of the members that have the key's group
  * @param joined - the number of members at the head of the line to skip, as if they had not joined yet

@@ -8,10 +8,9 @@ import type { Lease } from '../cache/lease.js'
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads. With a number: a member that does
  *   not have it may ask the owners before it, to a depth of that number.
  * - 'look': where the value is in memory; see group/answers.ts. Never loads, and is counted nowhere.
- * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says that it may be served in place of an error. Needs protocol 1.1.
- * - 'load': the result of that member's loader, usually for an owner that has no loader; see group/other-loaders.ts. 'reload': the same, if the owner has a stale value. Both need
- *   protocol 1.2.
- * - 'second': the value if it is in memory and may be served, even from a second copy. Never loads. Needs protocol 1.2.
+ * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says that it may be served in place of an error.
+ * - 'load': the result of that member's loader, usually for an owner that has no loader; see group/other-loaders.ts. 'reload': the same, if the owner has a stale value.
+ * - 'second': the value if it is in memory and may be served, even from a second copy. Never loads.
  */
 export type Ask = 'get' | 'forwarded' | 'look' | 'outdated' | 'load' | 'reload' | 'second' | MovedAsk
 
@@ -39,8 +38,8 @@ export interface Value {
   /** Milliseconds for which it is fresh; Infinity = as long as one likes; 0 = not any more. */
   ttl: number
   tags: readonly string[]
-  /** The codec's format; '' = the codec has no name; undefined = the answerer speaks protocol 1.0, which names no format. */
-  format?: string | undefined
+  /** The codec's format; '' = the codec has no name. */
+  format: string
   /** The answerer is the owner in its own view, so it tells the asker of removals: a copy may be kept. */
   mayKeep: boolean
   /** The key is asked for so often that a copy is worth its memory. */

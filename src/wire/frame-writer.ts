@@ -9,7 +9,6 @@ import { FieldWriter, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_F
 import { Room } from './rooms.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
-import type { Minor } from './frames.js'
 
 const BUFFER_BYTES = 64 * 1024
 /** Longer values are sent from their own buffers without a copy. Shorter ones are copied, because they may lie in the arena, which is reused. */
@@ -85,10 +84,10 @@ export class FrameWriter {
   }
 
   /** @throws RangeError when the value or its tags are more than a frame takes, OverloadedError when too many large ones wait; nothing is written then */
-  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular }: Value, minor: Minor = 0): void {
+  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular }: Value): void {
     const tagBytes = tags.length === 0 ? 0 : lengthOfTags(tags)
-    const formatFlag = minor === 0 || format === undefined ? 0 : format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format
-    const formatBytes = formatFlag === Flag.format ? 1 + Buffer.byteLength(format as string) : 0
+    const formatFlag = format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format
+    const formatBytes = formatFlag === Flag.format ? 1 + Buffer.byteLength(format) : 0
     if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
     const isCopied = bytes.byteLength <= COPY_LIMIT
     const length = HEAD_BYTES + FLAGS_AND_TTL_BYTES + tagBytes + formatBytes + bytes.byteLength
@@ -106,7 +105,7 @@ export class FrameWriter {
     }
     if (formatBytes > 0) {
       this.#buffer[at] = formatBytes - 1
-      at += 1 + writeText(this.#buffer, format as string, at + 1)
+      at += 1 + writeText(this.#buffer, format, at + 1)
     }
     if (isCopied) {
       this.#buffer.set(bytes, at)
@@ -123,7 +122,6 @@ export class FrameWriter {
     this.#full.push(bytes)
   }
 
-  /** @param details - only for a peer of protocol 1.1 or later */
   failed (id: number, status: number, message: string, details?: Uint8Array): void {
     const text = cutText(message)
     if (details !== undefined) {

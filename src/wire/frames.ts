@@ -20,7 +20,6 @@ import type { KeyList } from '../tables/ascii-keys.js'
 import type { OverloadedError } from '../errors.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
-import type { Stream } from '@libp2p/interface'
 
 export const FrameType = { get: 1, cancel: 7, trace: 9, part: 64, value: 129, miss: 130, failed: 132 } as const
 
@@ -31,7 +30,7 @@ export const Status = { loadFailed: 1, groupNotFound: 2, codecFailed: 3, valueTo
 export interface Failure {
   readonly status: number
   readonly message: string
-  /** The error's other properties, as a MessagePack object. Sent only to peers of protocol 1.1 or later. */
+  /** The error's other properties, as a MessagePack object. */
   readonly details?: Uint8Array | undefined
 }
 
@@ -162,11 +161,10 @@ export function readValue (frame: Buffer): Value {
   const ttl = ttlOf(fields.u32())
   const tags = (flags & Flag.tags) === 0 ? NO_TAGS : readTags(fields)
   if (tags.length === 0 && (flags & Flag.tags) !== 0) throw new ProtocolViolationError('a value that announces tags and has none')
-  const format = (flags & Flag.format) !== 0 ? fields.shortText() : (flags & Flag.defaultFormat) !== 0 ? DEFAULT_FORMAT : undefined
+  const format = (flags & Flag.format) !== 0 ? fields.shortText() : (flags & Flag.defaultFormat) !== 0 ? DEFAULT_FORMAT : ''
   if ((flags & Flag.format) !== 0 && (format === DEFAULT_FORMAT || (flags & Flag.defaultFormat) !== 0)) throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
-  const value: Value = { bytes: readBytes(fields), ttl, tags, mayKeep: (flags & Flag.mayKeep) !== 0, isPopular: (flags & Flag.popular) !== 0 }
-  if (format !== undefined) value.format = format
-  return value
+  const mayKeep = (flags & Flag.mayKeep) !== 0
+  return { bytes: readBytes(fields), ttl, tags, format, mayKeep, isPopular: (flags & Flag.popular) !== 0 }
 }
 
 /** Reads an encoded value, which is the rest of its frame. Returns a view. */
@@ -414,14 +412,8 @@ export class FieldWriter {
   }
 }
 
-// Which requests a peer understands. A stream for requests is opened with the ids of all versions that this node speaks, the newest first; the peer
-// picks the first that it knows. So the protocol of an open stream says what may be sent on it, in both directions.
-
-/** The newest first. Each version includes all older ones. */
-const VERSIONS = ['1.2.0', '1.1.0', '1.0.0'] as const
-
-/** 0 = protocol 1.0.0, and nothing beyond it; 1 = also what 1.1.0 adds, and so on. */
-export type Minor = 0 | 1 | 2
+/** The versions of the request protocol, the newest first. The opener of a stream offers all, and the peer picks one. */
+const VERSIONS = ['1.2.0'] as const
 
 /** The protocol ids for a cluster's request streams. @param prefix - the common beginning of all the cluster's protocol ids */
 export function requestProtocols (prefix: string): string[] {
@@ -431,9 +423,4 @@ export function requestProtocols (prefix: string): string[] {
 /** Whether a protocol id is that of a request stream, in any cluster. */
 export function isForRequests (protocol: string): boolean {
   return protocol.startsWith('/groupcache/') && VERSIONS.some(version => protocol.endsWith(`/rpc/${version}`))
-}
-
-/** The version that was picked for a stream. */
-export function minorOf ({ protocol }: Pick<Stream, 'protocol'>): Minor {
-  return protocol.endsWith('/1.0.0') ? 0 : protocol.endsWith('/1.1.0') ? 1 : 2
 }

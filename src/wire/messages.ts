@@ -1,8 +1,8 @@
 // Declares each kind of request between members: how it is written, read and answered, and what it costs the member that is asked.
 // Only GET, with CANCEL and TRACE, is in frames.ts instead: it is most of the traffic, and its path creates no promise.
 //
-// To add a kind: 1. declare it here, with `minor: 2`, since released members do not know it; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
-// 3. ask: `peer.call(KIND, question)`, which rejects with UnsupportedProtocolError if the peer's protocol is older, so the caller needs a fallback.
+// To add a kind: 1. declare it here; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
+// 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
 
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
 import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_MEMBERS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
@@ -20,7 +20,6 @@ import type { Figures, FiguresQuestion } from './figures.js'
 import type { FrameWriter } from './frame-writer.js'
 import type { PackedValues } from './packed-values.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from './removal.js'
-import type { Minor } from './frames.js'
 
 /** A rate limit: `burst` at once, then `perSecond` more each second. No honest peer comes near it. */
 export interface Rate { readonly burst: number, readonly perSecond: number, readonly what: string }
@@ -37,8 +36,6 @@ export const RATES = {
   tables: { burst: 64, perSecond: 8, what: 'tables' },
   /** Allows two whole tables of the largest possible cluster at once, then one of hundreds of members each second. */
   records: { burst: 2 * MAX_MEMBERS, perSecond: 500, what: 'records in tables' },
-  /** A peer opens one each time the ring has been quiet for HAND_OVER_DELAY, and again if some offers were not taken. */
-  offers: { burst: 64, perSecond: 4, what: 'streams for offers' },
   /** A peer asks once per stream, and after a standstill. */
   catchUps: { burst: 128, perSecond: 10, what: 'questions for missed removals' },
   /** A peer sends a few per period while a member is silent, and one per member when many are lost at once. */
@@ -73,11 +70,7 @@ export interface FrameBody<T> {
 export interface Message<Question, Answer> extends FrameBody<Question> {
   /** The name in metrics. */
   readonly name: string
-  /** The request exists from protocol 1.`minor` on. */
-  readonly minor: Minor
   readonly answer: FrameBody<Answer>
-  /** The request to send instead if the peer's protocol is older than `minor`. @default nothing: the call is rejected */
-  readonly instead?: Message<Question, unknown>
   /**
    * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as many values as it may must still be able
    * to remove some. @default none: it is answered at once
@@ -144,7 +137,7 @@ export const MISSED: FrameBody<Announced[] | 'all'> = {
   }
 }
 
-/** Declares an ANSWER, the frame type for requests that are newer than protocol 1.0.0. */
+/** Declares an ANSWER, whose fields depend on the request. */
 export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read'], maxBytes?: number): FrameBody<T> {
   return { type: 134, write, read, ...(maxBytes === undefined ? {} : { maxBytes }) }
 }
@@ -155,7 +148,6 @@ export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['rea
 export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   name: 'remove',
   type: 2,
-  minor: 0,
   maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
   write: (fields, { hop, ticket, removal }) => { writeRemoval(fields.u8(HOPS.indexOf(hop)).f64(ticket), removal) },
   read: fields => ({ hop: readHop(fields), ...readAnnounced(fields) }),
@@ -172,24 +164,24 @@ export interface Setting { readonly hop: Hop, readonly ticket: Ticket, readonly 
 /** Asks a member to store a new value, and to carry out the removal of the old one. */
 export const SET: Message<Setting, number> = {
   name: 'set',
-  type: 5,
-  minor: 0,
-  write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags } }) => {
+  type: 10,
+  write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags, format } }) => {
     if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
     if (tags.length > MAX_TAGS) throw new RangeError(`expected at most ${MAX_TAGS} tags, got ${tags.length}`)
-    fields.u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key).u8(tags.length)
+    fields.shortText(format).u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key).u8(tags.length)
     for (const tag of tags) fields.shortText(tag)
     return bytes
   },
   // the value's bytes are a view of the frame: copy them to keep them
   read: fields => {
+    const format = fields.shortText()
     const hop = readHop(fields)
     const ticket = readTicket(fields)
     const ttl = ttlOf(fields.u32())
     const group = fields.shortText()
     const key = fields.text()
     const tags = readTags(fields)
-    return { hop, ticket, replacement: { group, key, bytes: readBytes(fields), ttl, tags } }
+    return { hop, ticket, replacement: { group, key, bytes: readBytes(fields), ttl, tags, format } }
   },
   answer: DIGEST,
   lane: 'requests',
@@ -199,28 +191,13 @@ export const SET: Message<Setting, number> = {
   subject: ({ replacement }) => replacement
 }
 
-/** A {@link SET} that names the format of its value. */
-export const SET_IN_FORMAT: typeof SET = {
-  ...SET,
-  type: 10,
-  minor: 1,
-  instead: SET,
-  write: (fields, set) => SET.write(fields.shortText(set.replacement.format ?? ''), set),
-  read: fields => {
-    const format = fields.shortText()
-    const { replacement, ...set } = SET.read(fields)
-    return { ...set, replacement: { ...replacement, format } }
-  }
-}
-
-/** As {@link SET_IN_FORMAT}, but answered as soon as the value is stored. A member of protocol 1.0 answers when it has told all others. */
-export const STORE: Message<Setting, void> = { ...SET_IN_FORMAT, name: 'store', type: 12, answer: DONE }
+/** As {@link SET}, but answered as soon as the value is stored. */
+export const STORE: Message<Setting, void> = { ...SET, name: 'store', type: 12, answer: DONE }
 
 /** Tells a member of a removal. It forgets the values and confirms. */
 export const FORGET: Message<Announced, void> = {
   name: 'forget',
   type: 4,
-  minor: 0,
   maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
   write: (fields, { ticket, removal }) => { writeRemoval(fields.f64(ticket), removal) },
   read: fields => readAnnounced(fields),
@@ -232,11 +209,11 @@ export const FORGET: Message<Announced, void> = {
 
 const asExpiry = <T extends Announced>(announced: T): T => ({ ...announced, removal: { ...announced.removal, isExpiry: true } })
 
-/** A {@link REMOVE} that makes values stale instead of deleting them. A member of protocol 1.0 removes them. */
-export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, minor: 1, instead: REMOVE, read: fields => asExpiry(REMOVE.read(fields)) }
+/** A {@link REMOVE} that makes values stale instead of deleting them. */
+export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, read: fields => asExpiry(REMOVE.read(fields)) }
 
 /** A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the keys. */
-export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, minor: 1, instead: FORGET, read: fields => asExpiry(FORGET.read(fields)) }
+export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, read: fields => asExpiry(FORGET.read(fields)) }
 
 /** Picks the request that asks a member to carry out a removal. */
 export function removing (removal: Removal): typeof REMOVE {
@@ -248,11 +225,6 @@ export function forgetting (removal: Removal): typeof FORGET {
   return isExpiry(removal) ? FORGET_EXPIRED : FORGET
 }
 
-/** Picks the request that sets a value. A value from a member of protocol 1.0 is forwarded without a format, since its format is unknown. */
-export function setting ({ format }: Replacement): typeof SET {
-  return format === undefined ? SET : SET_IN_FORMAT
-}
-
 function isExpiry (removal: Removal): boolean {
   return removal.kind !== 'all' && removal.isExpiry === true
 }
@@ -260,30 +232,20 @@ function isExpiry (removal: Removal): boolean {
 /** Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a value by now, or another member owns the key. Odd = the owner has a stale value, which the claimant may ask for. */
 export type ClaimId = number
 
-/** Asks the owner of a key for the right to make its value. The owner answers when nobody else has that right. Only {@link NUMBERED_CLAIM} carries the number. */
-export const CLAIM: Message<{ readonly group: string, readonly key: string, readonly number?: number }, ClaimId> = {
+/**
+ * Asks the owner of a key for the right to make its value. The owner answers when nobody else has that right.
+ * The number makes the request repeatable: 1. the owner gives the claim; 2. its answer is lost with the stream;
+ * 3. the claimant asks again, under the same number, and gets that claim.
+ */
+export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> = {
   name: 'claim',
-  type: 15,
-  minor: 1,
-  write: (fields, { group, key }) => { fields.shortText(group).text(key) },
-  read: fields => ({ group: fields.shortText(), key: fields.text() }),
+  type: 31,
+  write: (fields, { number, group, key }) => { fields.f64(number).shortText(group).text(key) },
+  read: fields => ({ number: readTicket(fields), group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, id) => { fields.f64(id) }, readTicket),
   lane: 'requests',
   rate: 'questions',
   subject: question => question
-}
-
-/**
- * A {@link CLAIM} that may be sent again. 1. The owner gives the claim; 2. its answer is lost with the stream; 3. the claimant asks again, under the same number, and gets
- * that claim. An owner of protocol 1.1 makes the claimant wait for its own claim, until `loadTimeout`.
- */
-export const NUMBERED_CLAIM: typeof CLAIM = {
-  ...CLAIM,
-  type: 31,
-  minor: 2,
-  instead: CLAIM,
-  write: (fields, question) => CLAIM.write(fields.f64(question.number ?? 0), question),
-  read: fields => ({ number: readTicket(fields), ...CLAIM.read(fields) })
 }
 
 /** The outcome of a claim: a value, or nothing. The owner answers whether it keeps the value. */
@@ -296,11 +258,10 @@ export interface Settlement {
 export const SETTLE: Message<Settlement, boolean> = {
   name: 'settle',
   type: 16,
-  minor: 1,
   write: (fields, { group, id, made }) => {
     fields.shortText(group).f64(id).u8(made === undefined ? 0 : 1)
     if (made === undefined) return undefined
-    fields.u32(ttlCode(made.ttl)).shortText(made.format ?? '').u8(made.tags.length)
+    fields.u32(ttlCode(made.ttl)).shortText(made.format).u8(made.tags.length)
     for (const tag of made.tags) fields.shortText(tag)
     return made.bytes
   },
@@ -324,7 +285,6 @@ export interface Age { readonly age: number, readonly ttl: number }
 export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, Age | undefined> = {
   name: 'how_old',
   type: 17,
-  minor: 1,
   write: (fields, { group, key }) => { fields.shortText(group).text(key) },
   read: fields => ({ group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, found) => { fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0)) }, fields => {
@@ -344,7 +304,6 @@ export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, 
 export const GET_MANY: Message<{ readonly group: string, readonly keys: KeyList }, FoundValues> = {
   name: 'get_many',
   type: 22,
-  minor: 1,
   maxBytes: MAX_UNCUT_BYTES,
   write: (fields, { group, keys }) => { fields.shortText(group).texts(stringsOf(keys)) },
   read: fields => ({ group: fields.shortText(), keys: fields.texts(MAX_BATCH_KEYS) }),
@@ -372,7 +331,6 @@ export interface KeyOfGroup { readonly group: string, readonly key: string }
 export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
   name: 'waits',
   type: 19,
-  minor: 1,
   write: (fields, { group, key }) => { fields.shortText(group).text(key) },
   read: fields => ({ group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, places) => {
@@ -389,7 +347,6 @@ export interface KeysPage { readonly keys: readonly string[], readonly next: num
 export const KEYS: Message<{ readonly group: string, readonly prefix: string, readonly from: number }, KeysPage> = {
   name: 'keys',
   type: 18,
-  minor: 1,
   write: (fields, { group, prefix, from }) => { fields.shortText(group).text(prefix).u32(from) },
   read: fields => ({ group: fields.shortText(), prefix: fields.text(), from: fields.u32() }),
   answer: answer((fields, { keys, next }) => {
@@ -438,7 +395,6 @@ export const MAX_COPIES = 0xffff
 export const COPY: Message<Copies, Copied> = {
   name: 'copy',
   type: 20,
-  minor: 1,
   write: (fields, copies) => {
     const { values } = copies
     writeHead(fields, copies, values.length)
@@ -489,13 +445,12 @@ export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: 
 }
 
 /** As {@link COPY}, for keys that the receiver owns now. */
-export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24, minor: 2 }
+export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24 }
 
 /** Asks a member for its figures, once a second while somebody looks at the asker's page; see metrics/figures.ts. */
 export const FIGURES: Message<FiguresQuestion, Figures> = {
   name: 'figures',
   type: 21,
-  minor: 1,
   write: writeQuestion,
   read: readQuestion,
   answer: answer(writeFigures, readFigures),
@@ -508,7 +463,6 @@ export const FIGURES: Message<FiguresQuestion, Figures> = {
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',
   type: 25,
-  minor: 2,
   write: (fields, day) => { fields.longBytes(day) },
   read: fields => new Uint8Array(fields.longBytes()),
   answer: DONE,
@@ -520,7 +474,6 @@ export const DAY: Message<Uint8Array, void> = {
 export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
   name: 'dismiss',
   type: 30,
-  minor: 2,
   write: (fields, { name, id }) => { fields.shortText(name).shortText(id) },
   read: fields => ({ name: fields.shortText(), id: fields.shortText() }),
   answer: DONE,
@@ -534,7 +487,6 @@ const MAX_ELAPSED = 0xffffffff
 export const CATCH_UP: Message<number, Announced[] | 'all'> = {
   name: 'catch_up',
   type: 6,
-  minor: 0,
   // round up: hearing of a removal twice does no harm
   write: (fields, elapsed) => { fields.u32(elapsed < MAX_ELAPSED ? Math.max(0, Math.ceil(elapsed)) : MAX_ELAPSED) },
   read: fields => fields.u32(),
@@ -548,7 +500,6 @@ export const CATCH_UP: Message<number, Announced[] | 'all'> = {
 export const PING: Message<void, void> = {
   name: 'ping',
   type: 3,
-  minor: 0,
   write: () => {},
   read: () => {},
   answer: DONE,
@@ -556,23 +507,10 @@ export const PING: Message<void, void> = {
   isUrgent: true
 }
 
-/** Asks whether a peer has the ring with the mark `ring`, and no values of the group that other members own. See group/former-owners.ts. */
-export const NOTHING_LEFT: Message<{ readonly group: string, readonly ring: number }, boolean> = {
-  name: 'nothing_left',
-  type: 11,
-  minor: 1,
-  write: (fields, { group, ring }) => { fields.f64(ring).shortText(group) },
-  read: fields => ({ ring: fields.f64(), group: fields.shortText() }),
-  answer: WHETHER,
-  rate: 'questions',
-  subject: ({ group }) => ({ group })
-}
-
 /** Asks for which of the asker's keys in a group a peer has values, on the ring with the mark `ring`. The answer is the {@link hash32} of each key; undefined = the peer has another ring, or more than `most` values. See group/former-owners.ts. */
 export const HELD: Message<{ readonly group: string, readonly ring: number, readonly most: number }, readonly number[] | undefined> = {
   name: 'held',
   type: 26,
-  minor: 2,
   write: (fields, { group, ring, most }) => { fields.f64(ring).u32(most).shortText(group) },
   read: fields => ({ ring: fields.f64(), most: fields.u32(), group: fields.shortText() }),
   answer: answer((fields, hashes) => {
@@ -605,7 +543,6 @@ const AGES = ['new', 'old', 'other'] as const satisfies readonly ClusterAge[]
 export const ESTABLISHED: Message<string, ClusterAge> = {
   name: 'established',
   type: 27,
-  minor: 2,
   maxBytes: MAX_NAME_BYTES,
   write: (_fields, application) => Buffer.from(application),
   read: fields => fields.restAsText(),
@@ -617,7 +554,6 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
 export const HEIR: Message<number, boolean> = {
   name: 'heir',
   type: 29,
-  minor: 2,
   write: (fields, weight) => { fields.f64(weight) },
   read: fields => fields.f64(),
   answer: WHETHER,
@@ -628,7 +564,6 @@ export const HEIR: Message<number, boolean> = {
 export const SUCCEED: Message<{ readonly name: string, readonly weight: number }, boolean> = {
   name: 'succeed',
   type: 28,
-  minor: 2,
   write: (fields, { name, weight }) => { fields.f64(weight).shortText(name) },
   read: fields => ({ weight: fields.f64(), name: fields.shortText() }),
   answer: WHETHER,
@@ -643,11 +578,10 @@ export type Probed = 'answers' | 'silent' | 'gone'
 
 const PROBED = ['gone', 'answers', 'silent'] as const satisfies readonly Probed[]
 
-/** Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up is asked too. Older members only tell whether the member answers. */
+/** Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up is asked too. */
 export const PROBE: Message<string, Probed> = {
   name: 'probe',
   type: 8,
-  minor: 0,
   maxBytes: MAX_PEER_ID_BYTES,
   write: (_fields, member) => Buffer.from(member),
   read: fields => {

@@ -1,6 +1,6 @@
 // What a removal names.
 
-/** With `isExpiry` the owner keeps the value as a stale one. All other members, and owners of protocol 1.0, treat it as a normal removal. */
+/** With `isExpiry` the owner keeps the value as a stale one. All other members treat it as a normal removal. */
 export type Removal =
   | { readonly kind: 'keys', readonly group: string, readonly keys: readonly string[], readonly isExpiry?: true }
   | { readonly kind: 'tag', readonly group: string, readonly tag: string, readonly isExpiry?: true }
@@ -53,7 +53,7 @@ export interface Replacement {
   readonly ttl: number
   readonly tags: readonly string[]
   /** As {@link Value.format}. */
-  readonly format?: string | undefined
+  readonly format: string
 }
 
 /** What a removal costs the members that are told of it, in removals of one short key. @param bytes - the length of its frame */

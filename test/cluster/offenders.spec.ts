@@ -18,7 +18,7 @@ import type { MemberRecord } from '../../src/membership/member-record.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-const RPC = '/groupcache/default/rpc/1.0.0'
+const RPC = '/groupcache/default/rpc/1.2.0'
 const TABLES = '/groupcache/default/members/1.0.0'
 const NONSENSE = Uint8Array.of(0, 0, 0, 5, 77, 0, 0, 0, 1)
 

@@ -3,8 +3,10 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, createGroupcache } from '../../src/index.js'
-import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
+import { addressOf, keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
+import { rejection } from '../support/thrown.js'
+import { warningsOf } from '../support/warnings.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
 type Version = 'released' | 'new'
@@ -139,4 +141,31 @@ describe('members of the last release and of today', function () {
       }
     }
   })
+})
+
+describe('a member of an earlier release', function () {
+  this.timeout(300_000)
+  let old: StandaloneGroupcache | undefined
+  before(function () { if (!hasReleased()) this.skip() })
+  afterEach(() => Promise.all([stopNodes(), old?.stop()]))
+
+  for (const commit of ['754fbee', '9a2b0c8']) {
+    it(`is refused with one warning, whichever side dials: ${commit}`, async () => {
+      const cluster = randomUUID()
+      const node = await startNode({ cluster, name: 'new' })
+      const { createGroupcache } = await importReleased(commit)
+      const other = old = await createGroupcache({ cluster, name: 'old', discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
+      const joined: string[] = []
+      node.addEventListener('member:join', ({ detail }) => { joined.push(detail.name) })
+      const warnings = await warningsOf('GROUPCACHE_MEMBER_TOO_OLD', async () => {
+        await rejection(other.addPeer(addressOf(node)))
+        expect(other.members).to.have.length(1)
+        expect((await rejection(node.addPeer(addressOf(other)))).message).to.include('too old')
+      })
+      expect(warnings).to.have.length(1)
+      expect(warnings[0]).to.include('refuses old').and.include('34048f29')
+      expect(joined).to.deep.equal([])
+      expect(await node.group('g', { load: key => key }).getMany(KEYS)).to.deep.equal(KEYS)
+    })
+  }
 })

@@ -28,14 +28,14 @@ export interface Target {
   readonly address: string
   readonly port: number
   /** A protocol of the cluster by its last name. */
-  protocol (name: 'rpc' | 'members' | 'hand-over'): string
+  protocol (name: 'rpc' | 'members'): string
   readonly isOver: boolean
   /** Resolves at the end of the attack. */
   readonly over: Promise<void>
   /** A connection to the victim: the one there is, or a new one. Waits while it is refused; rejects when the attack is over. */
   connect (): Promise<Connection>
   /** A new stream to the victim. As {@link connect}. */
-  open (name: 'rpc' | 'members' | 'hand-over'): Promise<Stream>
+  open (name: 'rpc' | 'members'): Promise<Stream>
   /** The victim has ended a stream or a connection, or does not let this node in. */
   wasCutOff (): void
   /** Keeps the attacker from being busier than the victim. */

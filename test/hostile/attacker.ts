@@ -41,7 +41,7 @@ class Victim implements Target {
   }
 
   protocol (name: string): string {
-    return `/groupcache/${CLUSTER}/${name}/1.0.0`
+    return `/groupcache/${CLUSTER}/${name}/${name === 'rpc' ? '1.2.0' : '1.0.0'}`
   }
 
   async connect (): Promise<Connection> {
@@ -59,7 +59,7 @@ class Victim implements Target {
     throw new Over()
   }
 
-  async open (name: 'rpc' | 'members' | 'hand-over'): Promise<Stream> {
+  async open (name: 'rpc' | 'members'): Promise<Stream> {
     while (!this.isOver) {
       const connection = await this.connect()
       try {

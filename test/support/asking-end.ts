@@ -27,5 +27,5 @@ export function startAskingEnd (timeout = TIMEOUT): AskingEnd {
 
 /** A value of these bytes with nothing special about it. */
 export function plain (bytes: Uint8Array, ttl = Infinity): Value {
-  return { bytes, ttl, tags: [], mayKeep: false, isPopular: false }
+  return { bytes, ttl, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }
 }

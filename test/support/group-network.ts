@@ -14,7 +14,7 @@ import { Answerers } from '../../src/peer/responder.js'
 import { isMoved, toKeep } from '../../src/wire/ask.js'
 import { stringsOf } from '../../src/tables/ascii-keys.js'
 import { FoundValues } from '../../src/wire/found-values.js'
-import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, NOTHING_LEFT, NUMBERED_CLAIM, PING, REMOVE, SETTLE, SET_IN_FORMAT, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
+import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, GET_MANY, HELD, HOW_OLD, KEYS, CLAIM, PING, REMOVE, SETTLE, SET, STORE, TAKE_MANY, WAITS } from '../../src/wire/messages.js'
 import { RemoteFailure, toFailure } from '../../src/wire/remote-failure.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
@@ -382,12 +382,12 @@ export class GroupNode implements Peers {
     return new Answerers(() => undefined)
       .on(REMOVE, (_peer, { ticket, removal, hop }) => coherence.serveRemove(ticket, removal, hop))
       .on(EXPIRE, (_peer, { ticket, removal, hop }) => coherence.serveRemove(ticket, removal, hop))
-      .on(SET_IN_FORMAT, (_peer, { ticket, replacement, hop }) => coherence.serveSet(ticket, replacement, hop))
+      .on(SET, (_peer, { ticket, replacement, hop }) => coherence.serveSet(ticket, replacement, hop))
       .on(STORE, (_peer, { ticket, replacement, hop }) => coherence.serveStore(ticket, replacement, hop))
       .on(FORGET, (peer, { ticket, removal }) => coherence.serveForget(peer, ticket, removal))
       .on(FORGET_EXPIRED, (peer, { ticket, removal }) => coherence.serveForget(peer, ticket, removal))
       .on(CATCH_UP, (_peer, elapsed) => coherence.serveCatchUp(elapsed))
-      .on(NUMBERED_CLAIM, (peer, { key, number }, stream) => this.cacheGroup?.grant(key, peer, stream, number) ?? 0)
+      .on(CLAIM, (peer, { key, number }, stream) => this.cacheGroup?.grant(key, peer, stream, number) ?? 0)
       .on(SETTLE, (peer, { id, made }) => this.cacheGroup?.settle(id, peer, made) === true)
       .on(HOW_OLD, (_peer, { key }) => this.cacheGroup?.howOld(key))
       .on(WAITS, (_peer, { key }) => this.cacheGroup?.waitsOf(key) ?? [])
@@ -404,7 +404,6 @@ export class GroupNode implements Peers {
         peerId: node(id).peerId,
         lease: this.#leases.get(id),
         lastContact: lastContactOf(this.#leases.get(id)),
-        understands: ({ minor }) => minor < 2 || this.#network.asksForMany,
         isGone: !node(id).isUp && node(id).isGone,
         ask: (_group, key, ask, receiver) => { this.#fetch(id, key, ask, { caller: receiver }).then(value => { receiver.answered(value) }, (err: unknown) => { receiver.failed(err) }) },
         fetch: (_group, key, ask, options) => this.#fetch(id, key, ask, options),
@@ -428,15 +427,11 @@ export class GroupNode implements Peers {
     if (message.type === GET_MANY.type) return this.#getMany(id, question as { keys: readonly string[] }) as A
     if (message.type === TAKE_MANY.type && !this.#network.asksForMany) throw new UnsupportedProtocolError('take_many')
     const there = this.#network.node(id)
-    if (message.type === NOTHING_LEFT.type) {
-      if (!there.isUp) throw new PeerUnreachableError(id, 'it is down')
-      return (there.ring.join() === this.ring.join() && there.cacheGroup?.memory.hasMoved !== true) as A
-    }
     if (message.type === HELD.type) {
       if (!there.isUp) throw new PeerUnreachableError(id, 'it is down')
-      return (there.ring.join() === this.ring.join() ? there.cacheGroup?.heldFor(this.self, this.mark, (question as { most: number }).most) : undefined) as A
+      return (this.#network.asksForMany && there.ring.join() === this.ring.join() ? there.cacheGroup?.heldFor(this.self, this.mark, (question as { most: number }).most) : undefined) as A
     }
-    return this.#request(id, message.name.replace('_', '-') as Verb, whatIn(question), async node => await node.#answers().to(message.type, 2)?.handle(this.self, question, { isClosed: false }) as A)
+    return this.#request(id, message.name.replace('_', '-') as Verb, whatIn(question), async node => await node.#answers().to(message.type)?.handle(this.self, question, { isClosed: false }) as A)
   }
 
   async #getMany (id: string, { keys }: { keys: readonly string[] }): Promise<FoundValues> {

@@ -34,12 +34,10 @@ export interface RpcPairInit {
   near?: Partial<Handlers>
   far?: Partial<Handlers>
   timeout?: number
-  /** The version that is picked for each stream. */
-  speaks?: '1.2.0' | '1.0.0'
 }
 
 /** Two of them, started. */
-export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, speaks = '1.2.0' }: RpcPairInit = {}): Promise<RpcPair> {
+export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: RpcPairInit = {}): Promise<RpcPair> {
   const clock = new FakeClock()
   const ends: RpcEnd[] = []
   const end = (self: PeerId, handler: Partial<Handlers>, other: () => RpcEnd): RpcEnd => {
@@ -53,13 +51,12 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, spe
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
       network: new Network({
-        protocols: ['/test/rpc/1.2.0', '/test/rpc/1.0.0'],
+        protocols: ['/test/rpc/1.2.0'],
         timeout,
         dialler: {
           openStream: async (): Promise<Stream> => {
             await made.dial?.()
             const pair = FakeStream.pair()
-            for (const end of pair) end.protocol = `/test/rpc/${speaks}`
             made.streams.push(pair)
             other().accept(pair[1], self)
             return pair[0].stream
@@ -90,7 +87,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, spe
 /** The peers of a node that opens no streams for requests. */
 export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Network>[0]> = {}): Network {
   return new Network({
-    protocols: [],
+    protocols: ['/test/rpc/1.2.0'],
     timeout: 10_000,
     dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed' },
     registrar: { handle: async () => {}, unhandle: async () => {} },

@@ -32,7 +32,8 @@ const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.trace, frame => { readTrace(frame); return undefined }],
   [FrameType.value, (frame, id) => {
     const value = readValue(frame)
-    return frames => { frames.value(id, value, 1) }
+    // the last release names no format where a value is only looked for, and that reads as ''
+    return value.format === '' ? undefined : frames => { frames.value(id, value) }
   }],
   [FrameType.failed, (frame, id) => {
     const { status, message, details } = readFailure(frame)

@@ -65,7 +65,7 @@ export const requester: Target<Input> = {
 /** An answer as it should be, or one that belongs to another kind of request. */
 function writeFor (asked: Asked, frames: FrameWriter, random: Random, id: number): void {
   if (random.chance(0.25)) writeAnswer(frames, random, id)
-  else if (asked === 'get') frames.value(id, { bytes: random.bytes(random.size(200)), ttl: random.u32(), tags: random.list(2, () => random.text(8)), mayKeep: random.chance(0.5), isPopular: false })
+  else if (asked === 'get') frames.value(id, { bytes: random.bytes(random.size(200)), ttl: random.u32(), tags: random.list(2, () => random.text(8)), format: 'messagepack', mayKeep: random.chance(0.5), isPopular: false })
   else {
     const { message, answer } = KINDS[asked.kind] as typeof KINDS[number]
     writeFrame(frames, id, message.answer, answer(random))
@@ -103,7 +103,7 @@ function judge (outcomes: readonly Outcome[], closedWith: Error | undefined, pen
   return closedWith === undefined && outcomes.some(({ value }) => value !== undefined) ? 'accepted' : 'refused'
 }
 
-const ANSWER = bytesOf(frames => { frames.value(1, { bytes: Buffer.from('well'), ttl: 1, tags: [], mayKeep: false, isPopular: false }) })
+const ANSWER = bytesOf(frames => { frames.value(1, { bytes: Buffer.from('well'), ttl: 1, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }) })
 
 /** A good answer on a new stream is what its request gets. */
 async function healthy (): Promise<void> {

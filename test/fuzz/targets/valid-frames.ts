@@ -52,7 +52,7 @@ function aRemoval (random: Random): Removal {
 
 const announced = (random: Random): Announced => ({ ticket: aTicket(random), removal: aRemoval(random) })
 
-const aReplacement = (random: Random): Replacement => ({ group: random.pick(GROUPS), key: random.text(), bytes: random.bytes(random.size(200)), ttl: aTtl(random), tags: tags(random) })
+const aReplacement = (random: Random): Replacement => ({ group: random.pick(GROUPS), key: random.text(), bytes: random.bytes(random.size(200)), ttl: aTtl(random), tags: tags(random), format: 'messagepack' })
 const aSet = (random: Random): { hop: Hop, ticket: number, replacement: Replacement } => ({ ticket: aTicket(random), hop: random.pick(HOPS), replacement: { ...aReplacement(random), format: random.pick(['', 'json', random.text(12)]) } })
 const aRemove = (random: Random): Announced & { hop: Hop } => ({ ...announced(random), hop: random.pick(HOPS) })
 const aKey = (random: Random): { group: string, key: string } => ({ group: random.pick(GROUPS), key: random.text() })
@@ -81,7 +81,7 @@ function someCopies (random: Random): Copies {
 }
 
 type Declared = typeof messages
-type KindName = { [K in keyof Declared]: Declared[K] extends { answer: unknown, minor: unknown } ? K : never }[keyof Declared]
+type KindName = { [K in keyof Declared]: Declared[K] extends { answer: unknown, name: string } ? K : never }[keyof Declared]
 /** `isOpen`: later versions may add to it, so what is read is not written as the same bytes. */
 interface Samples<M extends { read: (...args: never[]) => unknown, answer: { read: (...args: never[]) => unknown } }> { question: (random: Random) => ReturnType<M['read']>, answer: (random: Random) => ReturnType<M['answer']['read']>, isOpen?: true }
 
@@ -94,10 +94,8 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   FORGET: { question: announced, answer: () => {} },
   FORGET_EXPIRED: { question: announced, answer: () => {} },
   SET: { question: aSet, answer: random => random.u32() },
-  SET_IN_FORMAT: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
-  CLAIM: { question: aKey, answer: aTicket },
-  NUMBERED_CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
+  CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
   SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).replacement }), answer: random => random.chance(0.5) },
   GET_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
   TAKE_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
@@ -125,7 +123,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   },
   CATCH_UP: { question: random => random.u32(), answer: random => random.chance(0.3) ? 'all' : random.list(5, () => announced(random)) },
   PING: { question: () => {}, answer: () => {} },
-  NOTHING_LEFT: { question: random => ({ group: random.pick(GROUPS), ring: random.u32() }), answer: random => random.chance(0.5) },
   HELD: { question: random => ({ group: random.pick(GROUPS), ring: random.u32(), most: random.u32() }), answer: random => random.chance(0.2) ? undefined : Array.from({ length: random.int(5) }, () => random.u32()) },
   ESTABLISHED: { question: random => random.text(), answer: random => random.pick(['new', 'old', 'other']) },
   HEIR: { question: random => random.u32(), answer: random => random.chance(0.5) },
@@ -156,7 +153,7 @@ export function writeRequest (frames: FrameWriter, random: Random): void {
 
 export function writeAnswer (frames: FrameWriter, random: Random, id = anId(random)): void {
   random.way(
-    [4, () => { frames.value(id, { bytes: random.bytes(random.size(300)), ttl: aTtl(random), tags: tags(random), mayKeep: random.chance(0.5), isPopular: random.chance(0.5), format: random.pick([undefined, 'messagepack', 'json', '']) }, 1) }],
+    [4, () => { frames.value(id, { bytes: random.bytes(random.size(300)), ttl: aTtl(random), tags: tags(random), mayKeep: random.chance(0.5), isPopular: random.chance(0.5), format: random.pick(['messagepack', 'json', '']) }) }],
     [1, () => { frames.bare(FrameType.miss, id) }],
     [2, () => { writeFrame(frames, id, DIGEST, random.u32()) }],
     [2, () => {
@@ -171,6 +168,6 @@ export function writeAnswer (frames: FrameWriter, random: Random, id = anId(rand
 /** A frame that is too long to leave at once: a value, or one to be set. */
 export function writeLong (frames: FrameWriter, random: Random): void {
   const bytes = Buffer.alloc(70_000 + random.int(60_000), random.u8())
-  if (random.chance(0.5)) frames.value(anId(random), { bytes, ttl: 1, tags: [], mayKeep: true, isPopular: false })
-  else writeFrame(frames, anId(random), SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes, ttl: 1, tags: [] }, hop: 'owner' })
+  if (random.chance(0.5)) frames.value(anId(random), { bytes, ttl: 1, tags: [], format: 'messagepack', mayKeep: true, isPopular: false })
+  else writeFrame(frames, anId(random), SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' }, hop: 'owner' })
 }

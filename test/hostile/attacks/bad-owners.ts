@@ -44,7 +44,7 @@ const badOwner = (name: string, mayHold: Attack['mayHold'], reply: Reply, more: 
 
 export const badOwners: Attack[] = [
   badOwner('an owner that answers with huge values', { bytes: 576 * MIB, because: 'as many as the callers have gets open, MAX_VALUE_BYTES each' }, (stream, id) => {
-    send(stream, bytesOf(frames => { frames.value(id, { bytes: HUGE, ttl: Infinity, tags: [], mayKeep: true, isPopular: true }) }))
+    send(stream, bytesOf(frames => { frames.value(id, { bytes: HUGE, ttl: Infinity, tags: [], format: 'messagepack', mayKeep: true, isPopular: true }) }))
   }),
   badOwner('an owner that answers with the wrong types', { bytes: 96 * MIB, because: 'nothing is held' }, (stream, id) => {
     send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))

@@ -7,7 +7,6 @@ import { endlessGets } from './endless-gets.js'
 import { ghosts, gossipFlood, tableFlood } from './ghosts.js'
 import { muxerPings } from './muxer-pings.js'
 import { neverReads } from './never-reads.js'
-import { offers } from './offers.js'
 import { openRequestFloods } from './open-requests.js'
 import { removalFloods } from './removals.js'
 import { storms } from './storms.js'
@@ -19,5 +18,5 @@ import type { Attack } from '../attack.js'
 
 export const attacks: readonly Attack[] = [
   endlessGets, ...violations, announcedSlowly, ...openRequestFloods, neverReads, trickle, ...streamFloods, ...connectionFloods, unfinishedParts,
-  ...removalFloods, ...storms, muxerPings, offers, ...badOwners, tableFlood, gossipFlood, ghosts
+  ...removalFloods, ...storms, muxerPings, ...badOwners, tableFlood, gossipFlood, ghosts
 ]

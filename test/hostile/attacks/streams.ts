@@ -3,7 +3,7 @@
 import { MIB } from '../frames.js'
 import type { Attack } from '../attack.js'
 
-const streamFlood = (name: string, protocol: 'rpc' | 'members' | 'hand-over'): Attack => ({
+const streamFlood = (name: string, protocol: 'rpc' | 'members'): Attack => ({
   name,
   mayHold: { bytes: 96 * MIB, because: 'a bounded number of streams' },
   isLogged: /cutting off|refusing/,
@@ -18,6 +18,5 @@ const streamFlood = (name: string, protocol: 'rpc' | 'members' | 'hand-over'): A
 
 export const streamFloods: Attack[] = [
   streamFlood('request streams without end', 'rpc'),
-  streamFlood('streams for tables without end', 'members'),
-  streamFlood('streams for offers without end', 'hand-over')
+  streamFlood('streams for tables without end', 'members')
 ]

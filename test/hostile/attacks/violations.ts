@@ -17,7 +17,7 @@ export const violations: Attack[] = [
     frames.get(9, 'get', GROUP, 'key-1')
     frames.get(7, 'get', GROUP, 'hang')
   })),
-  violation('answers to nothing', () => bytesOf(frames => { frames.value(1, { bytes: new Uint8Array(10), ttl: Infinity, tags: [], mayKeep: true, isPopular: false }) })),
+  violation('answers to nothing', () => bytesOf(frames => { frames.value(1, { bytes: new Uint8Array(10), ttl: Infinity, tags: [], format: 'messagepack', mayKeep: true, isPopular: false }) })),
   violation('a length of 4 GiB', () => rawFrame(1, 1, new Uint8Array(100), 0xffffffff)),
   violation('a type that there is not', () => rawFrame(77, 1))
 ]

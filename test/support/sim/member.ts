@@ -56,7 +56,6 @@ export function createMember (process: SimNode, init: MemberInit): Member {
       network.disturbed()
     },
     takePlace: init.mayReplace ? place => membership.take(place) : undefined,
-    makeOffers: (id, offers, onTaken, signal) => transport.offer(id, offers, onTaken, signal),
     strangers: () => membership.strangers,
     onNameChecked: () => {},
     onReadmitted: id => {

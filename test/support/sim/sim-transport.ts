@@ -3,7 +3,6 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { SimStream } from './sim-stream.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Offer, Taken } from '../../../src/peer/offer-exchange.js'
 import type { MembershipTransport } from '../../../src/membership/surroundings.js'
 import type { ConnectionEnd } from './sim-connection.js'
 import type { SimNode } from './sim-node.js'
@@ -154,31 +153,6 @@ export class SimTransport {
       })
     })
     return promise
-  }
-
-  // ---- handing over ----
-
-  /** Each offer is made when the one before it was answered. */
-  async offer (id: string, offers: readonly Offer[], onTaken: (offer: Offer, taken: Taken) => void, signal: AbortSignal): Promise<void> {
-    const end = await this.#connect(id)
-    for (const offer of offers) onTaken(offer, await this.#offerOne(end, offer, signal))
-  }
-
-  #offerOne (end: ConnectionEnd, offer: Offer, signal: AbortSignal): Promise<Taken> {
-    const { promise, resolve, reject } = Promise.withResolvers<Taken>()
-    if (signal.aborted) return Promise.reject(named('AbortError'))
-    const stay = end.onClose(() => { reject(named('ConnectionClosedError')) })
-    const onAbort = (): void => { reject(named('AbortError')) }
-    signal.addEventListener('abort', onAbort)
-    end.transmit(() => {
-      const answer = (taken: Taken): void => { end.other.transmit(() => { resolve(taken) }) }
-      // who does not take it ends the stream
-      end.peer.core.take(this.#node.id, offer).then(answer, () => { end.other.transmit(() => { reject(named('StreamResetError')) }) })
-    })
-    return promise.finally(() => {
-      stay()
-      signal.removeEventListener('abort', onAbort)
-    })
   }
 
   // ---- as the transport of the membership ----

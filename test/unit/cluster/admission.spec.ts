@@ -15,13 +15,13 @@ function start (): Start {
   const view = viewOf(A)
   const connecting = Promise.withResolvers<void>()
   const [admitted, expelled]: [string[], string[]] = [[], []]
-  const init: Pick<AdmissionInit, 'cluster' | 'self' | 'view' | 'ownAddresses' | 'isOpen' | 'isOther' | 'admit' | 'expel'> = {
+  const init: Pick<AdmissionInit, 'cluster' | 'self' | 'view' | 'ownAddresses' | 'isOpen' | 'refusal' | 'admit' | 'expel'> = {
     cluster: 'c',
     self: peerIdFromString(A),
     view,
     ownAddresses: () => [],
     isOpen: () => true,
-    isOther: () => false,
+    refusal: () => undefined,
     admit: ({ id }) => {
       admitted.push(id)
       view.put(record(id))

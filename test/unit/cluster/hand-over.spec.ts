@@ -1,17 +1,19 @@
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { expect } from 'chai'
 import { Replicator } from '../../../src/cluster/replicator.js'
 import { handOver as leave } from '../../../src/cluster/ring-core.js'
-import { FEW_KEYS, HAND_OVER_DELAY, TAKE_OVER_WINDOW } from '../../../src/constants.js'
+import { HAND_OVER_DELAY, TAKE_OVER_WINDOW } from '../../../src/constants.js'
+import { GroupNotFoundError } from '../../../src/errors.js'
 import { Lease } from '../../../src/cache/lease.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
-import type { MakeOffers } from '../../../src/cluster/recipient.js'
 import type { HandOverLimits, ReplicatorInit } from '../../../src/cluster/replicator.js'
 import type { Departing } from '../../../src/cluster/ring-core.js'
 import type { GroupServer } from '../../../src/group/peers.js'
 import type { HandOverProgress } from '../../../src/index.js'
-import type { Offer, Taken } from '../../../src/peer/offer-exchange.js'
+import type { Copied, Copies } from '../../../src/wire/messages.js'
+
+/** For each key, whether the member has taken it; undefined = the member lacks the group. */
+type Taken = readonly boolean[] | undefined
 
 interface Fixture {
   clock: FakeClock
@@ -22,7 +24,7 @@ interface Fixture {
   made: string[]
   progress: HandOverProgress[]
   /** What members say to an offer. */
-  take: (id: string, offer: Offer) => Taken | Promise<Taken>
+  take: (id: string, offer: { keys: string[] }) => Taken | Promise<Taken>
   leases: Map<string, Lease>
   isFull: boolean
   /** Whether values wait for a member that has just come. */
@@ -45,6 +47,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
       get hasMoved () { return fixture.isWaitedFor },
       keys: () => [...keys].map(([key, bytes]) => ({ key, bytes }))[Symbol.iterator](),
       isMoved: () => true,
+      isAtRisk: () => false,
       handedOver: (key: string) => {
         const bytes = keys.get(key) ?? 0
         keys.delete(key)
@@ -54,12 +57,13 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
     }
   }) as unknown as GroupServer
   const leases = new Map(['a', 'b', 'c'].map(id => [id, new Lease(id, Infinity)]))
-  const makeOffers: MakeOffers = async (id, offers, onTaken, signal) => {
-    for (const offer of offers) {
-      fixture.made.push(`${id} ${offer.group}: ${offer.keys.join(' ')}`)
-      const aborted = new Promise<never>((_resolve, reject) => { signal.addEventListener('abort', () => { reject(new Error('aborted')) }) })
-      onTaken(offer, await Promise.race([fixture.take(id, offer), aborted]))
-    }
+  const give = async (id: string, { bond, group, values }: Copies): Promise<Copied> => {
+    if (bond === 0) return { bond: 1, isKept: false, hasOthers: true, refused: [] }
+    const keys = values.map(({ key }) => key)
+    fixture.made.push(`${id} ${group}: ${keys.join(' ')}`)
+    const taken = await fixture.take(id, { keys })
+    if (taken === undefined) throw new GroupNotFoundError(group)
+    return { bond: bond + 1, isKept: true, hasOthers: true, refused: taken.flatMap((isTaken, i) => isTaken ? [] : i) }
   }
   const fixture: Fixture = {
     clock,
@@ -81,9 +85,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
         placement: (key: string) => key.startsWith('nobody') ? [] : key.startsWith('me') ? ['me'] : [key[0]]
       },
       groups: new Map(Object.entries(moved).map(([name, keys]) => [name, server(keys)])),
-      makeOffers,
-      // they are of protocol 1.0
-      network: { peer: (id: string) => ({ call: async () => { throw new UnsupportedProtocolError('give') }, touch: () => fixture.touch(id) }) },
+      network: { peer: (id: string) => ({ call: (_message: unknown, copies: Copies) => give(id, copies), touch: () => fixture.touch(id) }) },
       coherence: { standing: { until: Infinity }, takeOverCheck: { outlived: () => [] } },
       onProgress: (each: HandOverProgress) => { fixture.progress.push(each) },
       clock,
@@ -145,16 +147,6 @@ describe('handing over at a stop', () => {
     const { handOver, made } = start({ g: { a1: 10, a2: 10, a3: 10 }, h: { a4: 10, a5: 10 } })
     await handOver.finish({ timeout: 5_000, maxBytes: 35 })
     expect(made).to.deep.equal(['a g: a1 a2', 'a h: a4'])
-  })
-
-  it('offers few keys together, and fewer where they are long', async () => {
-    const many = Object.fromEntries(Array.from({ length: FEW_KEYS + 1 }, (_, i) => [`a${i}`, 1]))
-    const first = start({ g: many })
-    await first.handOver.finish(LIMITS)
-    expect(first.made.map(offer => offer.split(' ').length - 2)).to.deep.equal([FEW_KEYS, 1])
-    const long = start({ g: { ['a'.repeat(40_000)]: 1, ['a'.repeat(40_001)]: 1 } })
-    await long.handOver.finish(LIMITS)
-    expect(long.made).to.have.length(2)
   })
 
   it('offers three times what was not taken, for the news may be on its way, and again after each time that something was', async () => {
@@ -222,13 +214,6 @@ describe('handing over at a stop', () => {
 })
 
 describe('handing over after a change of the ring', () => {
-  it('offers few keys at a time: the new owner may just have started', async () => {
-    const { handOver, clock, made } = start({ g: Object.fromEntries(Array.from({ length: 130 }, (_, i) => [`a${i}`, 1])) })
-    handOver.ringChanged()
-    await clock.advance(HAND_OVER_DELAY)
-    expect(made.map(offer => offer.split(' ').length - 2)).to.deep.equal([64, 64, 2])
-  })
-
   it('waits until the ring is quiet, and keeps in touch with those it has something for', async () => {
     const { handOver, clock, made, leases } = start({ g: { a1: 1 } })
     handOver.ringChanged()

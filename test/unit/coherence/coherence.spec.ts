@@ -177,7 +177,7 @@ describe('a process that wakes', () => {
   })
 })
 
-const REPLACEMENT: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [] }
+const REPLACEMENT: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 /** Whose process stands still: no timer runs meanwhile. */
 class Freezing extends FakeClock {

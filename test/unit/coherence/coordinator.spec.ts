@@ -26,7 +26,7 @@ function start (...ring: string[]): Start {
   return { clock, network, group, announcer, removals, recent, coordinator: new Coordinator({ ring: network, network, heardBy: id => check.heardBy(id), announcer, removals, recent, groups, clock, ownedLately: () => network.wasOwner, group: find }) }
 }
 
-const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [] }
+const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 describe('an owner that is asked to remove', () => {
   it('forgets first, then tells everybody, and answers with the digest of who has confirmed, itself included', async () => {

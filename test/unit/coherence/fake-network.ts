@@ -54,7 +54,6 @@ export class FakeNetwork implements Ring, Others {
       lease: this.leases.get(id),
       lastContact: this.contacts.get(id),
       isGone: this.gone.has(id),
-      understands: nobodyAsks,
       ask: nobodyAsks,
       fetch: nobodyAsks,
       touch: nobodyAsks,

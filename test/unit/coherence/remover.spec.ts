@@ -25,7 +25,7 @@ function start (...ring: string[]): Start {
   const remover = new Remover({ ring: network, network, coordinator, announcer, clock, random: seeded(1), log, isRunning: () => true })
   network.onTold = (from, ticket, removal) => coordinator.forget(from, ticket, removal)
   let isStopped = false
-  const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [] }
+  const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
   return {
     clock,
     network,

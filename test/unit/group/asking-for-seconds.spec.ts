@@ -13,7 +13,6 @@ async function asked (silence: number): Promise<Record<string, FetchOptions['wai
   const waits: Record<string, FetchOptions['waits']> = {}
   const peer = (id: string): Partial<Other> => ({
     lastContact: clock.now() - silence,
-    understands: () => true,
     fetch: async (_group, _key, _ask, options) => {
       waits[id] = options?.waits
       return undefined

@@ -168,16 +168,6 @@ describe('a new owner', () => {
         expect(await asked(net, 'k', 'l', 'm')).to.be.at.least(3)
       }
     })
-
-    it('asks one of protocol 1.1 until that has nothing left for anybody', async () => {
-      for (const [had, questions] of [[[], 0], [['left'], 3]] as const) {
-        const net = start()
-        net.asksForMany = false
-        await net.node('c').handle.getMany(had)
-        change(net)
-        expect(await asked(net, 'k', 'l', 'm')).to.equal(questions)
-      }
-    })
   })
 
   it('takes the value, its tags and the rest of its ttl', async () => {

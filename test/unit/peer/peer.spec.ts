@@ -5,11 +5,10 @@ import { Cancellation } from '../../../src/flight/abort-signal.js'
 import { FrameType } from '../../../src/wire/frames.js'
 import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
-import { startAnsweringEnd } from '../../support/answering-end.js'
-import { FakeStream, written } from '../../support/fake-stream.js'
+import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, PING, RATES, REMOVE, SET, answer, writeFrame, forgetting } from '../../../src/wire/messages.js'
+import { CATCH_UP, FORGET, PING, RATES, REMOVE, SET, answer } from '../../../src/wire/messages.js'
 import type { Message } from '../../../src/wire/messages.js'
 import type { Removal } from '../../../src/wire/removal.js'
 
@@ -41,7 +40,7 @@ describe('requests between two members', () => {
     expect(await network.peer(FAR).call(SET, { ticket: 13, replacement, hop: 'forwarded' })).to.equal(2)
     expect([await network.peer(FAR).call(CATCH_UP, 1_000), await network.peer(FAR).call(CATCH_UP, 1_001)]).to.deep.equal([[{ ticket: 3, removal: REMOVAL }], 'all'])
     expect(await network.peer(FAR).call(PING, undefined)).to.equal(undefined)
-    expect(asked).to.deep.equal([[near, 11, REMOVAL, 'owner'], [near, 12, REMOVAL], [near, 13, { group: 'g', key: 'k', bytes: Buffer.from('new'), ttl: 5, tags: [] }, 'forwarded']])
+    expect(asked).to.deep.equal([[near, 11, REMOVAL, 'owner'], [near, 12, REMOVAL], [near, 13, { group: 'g', key: 'k', bytes: Buffer.from('new'), ttl: 5, tags: [], format: 'messagepack' }, 'forwarded']])
     expect(streams).to.have.length(1)
   })
 
@@ -258,54 +257,23 @@ describe('requests between two members', () => {
   })
 })
 
-describe('a kind of request that protocol 1.0.0 does not have', () => {
+describe('a kind of request that is declared apart', () => {
   const ECHO: Message<string, string> = {
     name: 'echo',
     type: 200,
-    minor: 1,
     write: (fields, text) => { fields.text(text) },
     read: fields => fields.text(),
     answer: answer((_fields, text) => Buffer.from(text), fields => fields.restAsText())
   }
-  const far = FAR.toString()
 
-  it('is answered by a peer that speaks 1.1.0', async () => {
+  it('is answered by a peer that knows it', async () => {
     const { near: { network }, far: { answers } } = await startRpcPair()
     answers.on(ECHO, (peer, text) => `${text} of ${peer === NEAR.toString() ? 'near' : peer}`)
-    expect(network.peer(far).understands(ECHO)).to.equal(undefined)
     expect(await network.peer(FAR).call(ECHO, 'text')).to.equal('text of near')
-    expect(network.peer(far).understands(ECHO)).to.equal(true)
-  })
-
-  it('is not sent to one that speaks 1.0.0 only, which stays in touch', async () => {
-    const { near: { network }, far: { answers } } = await startRpcPair({ speaks: '1.0.0' })
-    answers.on(ECHO, (_peer, text) => text)
-    expect((await rejection(network.peer(FAR).call(ECHO, 'text'))).name).to.equal('UnsupportedProtocolError')
-    expect([network.peer(far).understands(ECHO), network.peer(far).understands(PING)]).to.deep.equal([false, true])
-    await network.peer(FAR).call(PING, undefined)
-  })
-
-  it('goes to that one as an older kind, where there is one', async () => {
-    const told: unknown[] = []
-    const { near: { network } } = await startRpcPair({ speaks: '1.0.0', far: { forget: (_peer, _ticket, removal) => { told.push(removal) } } })
-    const removal = { kind: 'keys', group: 'g', keys: ['k'], isExpiry: true } as const
-    await network.peer(FAR).call(forgetting(removal), { ticket: 1, removal })
-    expect(told).to.deep.equal([{ kind: 'keys', group: 'g', keys: ['k'] }])
   })
 
   it('has a type of its own', async () => {
     const { far: { answers } } = await startRpcPair()
     expect(() => answers.on({ ...ECHO, type: PING.type }, (_peer, text) => text)).to.throw('echo and ping')
-  })
-
-  it('costs who sends it on a stream of 1.0.0 that stream', () => {
-    for (const [version, isCut] of [['1.0.0', true], ['1.1.0', false]] as const) {
-      const stream = new FakeStream()
-      stream.protocol = `/test/rpc/${version}`
-      const { answers } = startAnsweringEnd({}, { stream })
-      answers.on(ECHO, (_peer, text) => text)
-      stream.receive(written(frames => { writeFrame(frames, 1, ECHO, 'text') }))
-      expect(stream.abortedWith !== undefined, version).to.equal(isCut)
-    }
   })
 })

@@ -138,7 +138,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     // in their turn
     await settled()
     expect(end.asked).to.deep.equal(['k2'])
-    expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 0], [FrameType.failed, 1, Status.cancelled]])
+    expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 8], [FrameType.failed, 1, Status.cancelled]])
   })
 
   it('aborts the stream when it does not become ready', async () => {

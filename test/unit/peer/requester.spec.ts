@@ -77,7 +77,7 @@ describe('the asking end of a stream', () => {
     const [value, miss, removed, forgot, stored, some, all, pong, failed] = stream.requests.map(({ id }) => id) as [number, number, number, number, number, number, number, number, number]
     stream.receive(new Uint8ArrayList(
       written(frames => {
-        frames.value(value, { bytes: Uint8Array.of(1, 2), ttl: Infinity, tags: ['t'], mayKeep: true, isPopular: true })
+        frames.value(value, { bytes: Uint8Array.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true })
         frames.bare(FrameType.miss, miss)
         writeFrame(frames, removed, DIGEST, 0xfffffffe)
       }),
@@ -90,7 +90,7 @@ describe('the asking end of a stream', () => {
         frames.failed(failed, Status.loadFailed, 'why')
       })))
     expect(await Promise.all(answers)).to.deep.equal([
-      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], mayKeep: true, isPopular: true, lease: requester.lease }, undefined, 0xfffffffe, undefined,
+      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true, lease: requester.lease }, undefined, 0xfffffffe, undefined,
       2, [{ ticket: 3, removal: REMOVAL }], 'all', undefined, ['LoadError', 'why']
     ])
     expect(requester.pending).to.equal(0)

@@ -134,7 +134,7 @@ describe('the answering end of a stream', () => {
         return [{ ticket: 3, removal: REMOVAL }]
       }
     })
-    const replacement = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'] }
+    const replacement = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'], format: 'messagepack' }
     stream.receive(written(frames => {
       frames.get(1, 'moved', 'grüppe', '')
       writeFrame(frames, 2, REMOVE, { ticket: 5, removal: { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, hop: 'forwarded' })
@@ -144,10 +144,10 @@ describe('the answering end of a stream', () => {
       writeFrame(frames, 6, PING, undefined)
     }))
     await settled()
-    const { group, key, bytes, ttl, tags } = replacement
+    const { group, key, bytes, ttl, tags, format } = replacement
     expect(asked).to.deep.equal([
       ['far', 'grüppe', '', 'moved'], ['far', 5, { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, 'forwarded'], ['far', 6, { kind: 'all', group: 'g' }],
-      ['far', 7, { group, key, bytes, ttl, tags }, 'owner'], ['far', 2]
+      ['far', 7, { group, key, bytes, ttl, tags, format }, 'owner'], ['far', 2]
     ])
     const answers = new Map(stream.frames.map(({ type, id, rest }) => [id, [type, rest.toString('hex')]]))
     expect([...answers].sort(([a], [b]) => a - b)).to.deep.equal([
@@ -271,7 +271,7 @@ describe('the answering end of a stream', () => {
 describe('replies', () => {
   it('are written to a stream that is open, and to none that has ended: nobody would ever take them', () => {
     const frames = new FrameWriter()
-    const replies = new Replies({ frames, flushSettled: () => {} }, { spend: () => {}, checkLong: () => {} }, 1)
+    const replies = new Replies({ frames, flushSettled: () => {} }, { spend: () => {}, checkLong: () => {} })
     replies.fail(1, new Error('failed'))
     const written = frames.byteLength
     expect(written).to.be.greaterThan(0)

@@ -21,6 +21,7 @@ const value: fc.Arbitrary<Value> = fc.record({
   ttl: fc.oneof(fc.nat({ max: 0xfffffffe }), fc.constant(Infinity)),
   bytes: fc.oneof(fc.uint8Array({ maxLength: 80 }), fc.nat({ max: 20_000 }).map(n => new Uint8Array(n).fill(7))).map(bytes => Buffer.from(bytes)),
   tags: fc.array(name, { maxLength: 4 }),
+  format: fc.constantFrom('messagepack', 'json', ''),
   mayKeep: fc.boolean(),
   isPopular: fc.boolean()
 })
@@ -103,12 +104,12 @@ describe('frames', () => {
     expect(hex(frames => { for (const id of [0xffffffff, 0, 1]) frames.get(id, 'get', 'g', `${id % 9}`.repeat(id % 3)) })).to.equal('00000011' + '01' + 'ffffffff' + '00' + '0167' + '0003' + '0000' + '0000' + '0001' + '31')
     expect(hex(frames => { writeFrame(frames, 0xffffffff, PING, undefined) })).to.equal('00000005' + '03' + 'ffffffff')
     expect(hex(frames => { frames.bare(FrameType.cancel, 2) })).to.equal('00000005' + '07' + '00000002')
-    expect(hex(frames => { frames.value(2, plain(Uint8Array.of(0xc0), 258)) })).to.equal('0000000b' + '81' + '00000002' + '00' + '00000102' + 'c0')
-    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of()), mayKeep: true }) })).to.equal('0000000a' + '81' + '00000002' + '01' + 'ffffffff')
-    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9), 0), isPopular: true, tags: ['é', ''] }) })).to.equal('00000010' + '81' + '00000002' + '06' + '00000000' + '02' + '02c3a9' + '00' + '09')
-    for (const [format, minor, flags, text] of [['messagepack', 1, '08', ''], ['json', 1, '10', '046a736f6e'], ['', 1, '10', '00'], ['json', 0, '00', '']] as const) {
+    expect(hex(frames => { frames.value(2, plain(Uint8Array.of(0xc0), 258)) })).to.equal('0000000b' + '81' + '00000002' + '08' + '00000102' + 'c0')
+    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of()), mayKeep: true }) })).to.equal('0000000a' + '81' + '00000002' + '09' + 'ffffffff')
+    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9), 0), isPopular: true, tags: ['é', ''] }) })).to.equal('00000010' + '81' + '00000002' + '0e' + '00000000' + '02' + '02c3a9' + '00' + '09')
+    for (const [format, flags, text] of [['messagepack', '08', ''], ['json', '10', '046a736f6e'], ['', '10', '00']] as const) {
       const frame = '81' + '00000002' + flags + 'ffffffff' + text + '09'
-      expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9)), format }, minor) })).to.equal((frame.length / 2).toString(16).padStart(8, '0') + frame)
+      expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9)), format }) })).to.equal((frame.length / 2).toString(16).padStart(8, '0') + frame)
     }
     expect(hex(frames => { frames.failed(2, 1, 'no', Uint8Array.of(0x80)) })).to.equal('0000000b' + '84' + '00000002' + '81' + '0002' + '6e6f' + '80')
     expect(hex(frames => { frames.bare(FrameType.miss, 2) })).to.equal('00000005' + '82' + '00000002')
@@ -195,7 +196,7 @@ describe('frames', () => {
 
   describe('of a value', () => {
     it('either parse or are a protocol violation, and mean exactly their bytes', () => {
-      const frame = fc.record({ flags: fc.constantFrom(0, 1, 2, 3, 4, 5, 6, 7, 32, 33), count: fc.nat({ max: 3 }), length: fc.nat({ max: 4 }), rest: fc.uint8Array({ maxLength: 12 }) })
+      const frame = fc.record({ flags: fc.constantFrom(8, 9, 10, 11, 12, 13, 14, 15, 32, 33), count: fc.nat({ max: 3 }), length: fc.nat({ max: 4 }), rest: fc.uint8Array({ maxLength: 12 }) })
         .map(({ flags, count, length, rest }) => Buffer.from([FrameType.value, 0, 0, 0, 1, flags, 0, 0, 0, 5, ...(flags & 4 ? [count, length] : []), ...rest]))
       fc.assert(fc.property(frame, bytes => {
         let value: Value

@@ -10,7 +10,7 @@ import { FrameWriter } from '../../../src/wire/frame-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../src/wire/frames.js'
 import { written } from '../../support/fake-stream.js'
 import { thrownBy } from '../../support/thrown.js'
-import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, SET_IN_FORMAT, readFrame, writeFrame } from '../../../src/wire/messages.js'
+import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, readFrame, writeFrame } from '../../../src/wire/messages.js'
 import type { FrameBody } from '../../../src/wire/messages.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
 import type { Figures, GroupFigures } from '../../../src/wire/figures.js'
@@ -28,7 +28,8 @@ const replacement: fc.Arbitrary<Replacement> = fc.record({
   key: name,
   bytes: fc.oneof(fc.uint8Array({ maxLength: 50 }), fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))).map(bytes => Buffer.from(bytes)),
   ttl: fc.oneof(fc.nat({ max: 0xfffffffe }), fc.constant(Infinity)),
-  tags: fc.array(name, { maxLength: 4 })
+  tags: fc.array(name, { maxLength: 4 }),
+  format: name
 })
 
 /** The frame that `write` writes, without its length. */
@@ -124,8 +125,8 @@ describe('frames of removals', () => {
     expect(hex(frames => { writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' }) })).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
     expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } }) })).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
     expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
-    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'] }, hop: 'owner' }) }))
-      .to.equal('05' + '00000001' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
+    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
+      .to.equal('0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
     expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('06' + '00000001' + '00000102')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, [{ ticket: Number.MAX_SAFE_INTEGER, removal: keys }, { ticket: 1, removal: { kind: 'all', group: '' } }]) })).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, 'all') })).to.equal('85' + '00000001' + '01' + '00000000')
@@ -193,14 +194,14 @@ describe('frames of removals', () => {
     const largest: Replacement = {
       group: 'g'.repeat(MAX_NAME_BYTES), key: 'k'.repeat(MAX_KEY_BYTES), bytes: Buffer.alloc(MAX_VALUE_BYTES), ttl: 5, tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)), format: 'f'.repeat(MAX_NAME_BYTES)
     }
-    const frame = frameOf(frames => { writeFrame(frames, 1, SET_IN_FORMAT, { ticket: 1, replacement: largest, hop: 'owner' }) })
+    const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: largest, hop: 'owner' }) })
     expect(frame.length).to.equal(MAX_FRAME_BYTES)
-    expect(readFrame(SET_IN_FORMAT, frame).replacement.bytes.length).to.equal(MAX_VALUE_BYTES)
+    expect(readFrame(SET, frame).replacement.bytes.length).to.equal(MAX_VALUE_BYTES)
   })
 
   it('that cannot be written leave the writer as it was', () => {
     const frames = new FrameWriter()
-    const good: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [] }
+    const good: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
     const bad: Array<() => void> = [
       () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
       () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') } }) },
