@@ -6,7 +6,6 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { trimPackages } from './trim-packages.mjs'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
@@ -21,7 +20,7 @@ const OUTSIDE = [
   // there must be only one in a process
   'prom-client', '@opentelemetry/api'
 ]
-const SOURCES = ['src', 'scripts/build.mjs', 'scripts/trim-packages.mjs', 'scripts/finish-packed.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const SOURCES = ['src', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {
@@ -54,24 +53,20 @@ writeFileSync(STAMP, '')
  */
 async function pack () {
   const { build } = await import('esbuild')
-  const { finishPacked } = await import('./finish-packed.mjs')
   const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
   const { metafile } = await build({
-    entryPoints: [
-      ...entries.map(entry => entry.replace(/^(?:\.\/)?dist\/(.*)\.js$/, 'src/$1.ts')),
-      // in a file of its own it is evaluated before the package that needs it
-      'src/discovery/lend-require.ts'
-    ],
+    entryPoints: entries.map(entry => entry.replace(/^(?:\.\/)?dist\/(.*)\.js$/, 'src/$1.ts')),
     outbase: 'src',
     outdir: 'dist',
     bundle: true,
     splitting: true,
     external: OUTSIDE,
-    plugins: [trimPackages, fewFiles()],
     format: 'esm',
     platform: 'node',
     target: 'node20',
     sourcemap: true,
+    // the bundle is not minified, so it is as readable as its sources
+    sourcesContent: false,
     legalComments: 'none',
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
@@ -79,7 +74,6 @@ async function pack () {
   })
   const packages = new Set()
   for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
-    if (output.endsWith('.js')) await finishPacked(output, Object.keys(inputs))
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
@@ -88,19 +82,6 @@ async function pack () {
     }
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
-}
-
-/** esbuild writes a file for each set of entries that share something. If an entry imports all that is loaded before it anyway, a start reads a few files, and not twenty. */
-function fewFiles () {
-  const before = [
-    [/src.(?:[\w-]+[/\\](?:index|main|multicast-dns|native-strings)|standalone-node)\.ts$/, 'src/index.ts'],
-    [/noise.dist.src.crypto.index\.js$/, 'src/index.ts'],
-    [/src.libp2p.own-gossipsub\.ts$/, 'src/standalone-node.ts']
-  ]
-  const setup = build => {
-    for (const [filter, file] of before) build.onLoad({ filter }, ({ path }) => ({ loader: 'ts', contents: `${readFileSync(path, 'utf8')}\nimport ${JSON.stringify(`./${relative(dirname(path), file)}`)}` }))
-  }
-  return { name: 'few-files', setup }
 }
 
 /** What the licence of a package wants to be told to whoever gets a copy of it, with the version that was packed. */
