@@ -32,7 +32,7 @@ const LAYERS: readonly string[][] = [
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
 const PURE = ['coherence/', 'membership/', 'ring/', 'cache/', 'flight/', 'codec/', 'tables/']
-const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr', 'node:events', 'node:util', 'node:worker_threads']
+const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
 
 interface Import { from: string, to: string, isType: boolean }
 

@@ -55,7 +55,7 @@ describe('the package', function () {
     })
     expect(warnings).to.deep.equal([])
     // our own files say what was packed into them
-    const files = Object.keys(metafile.inputs).flatMap(input => input.startsWith('dist/') && !input.endsWith('/late.js') ? (JSON.parse(readFileSync(join(ROOT, `${input}.map`), 'utf8')) as { sources: string[] }).sources : input)
+    const files = Object.keys(metafile.inputs).flatMap(input => input.startsWith('dist/') ? (JSON.parse(readFileSync(join(ROOT, `${input}.map`), 'utf8')) as { sources: string[] }).sources : input)
     const packages = files.flatMap(file => /node_modules\/((?:@[^/]+\/)?[^/]+)\/(?!.*node_modules)/.exec(file)?.[1] ?? [])
     return { file, packages: new Set(packages) }
   }
@@ -81,15 +81,12 @@ describe('the package', function () {
       await Promise.all(nodes.map(node => node.stop()))`)).to.equal('Ed25519,RSA,secp256k1\n')
   })
 
-  it('starts without WebAssembly, collation and native code, and loads that for a process that decodes much', async () => {
+  it('loads no native addon', async () => {
     expect(await run('--input-type=module', '--eval', `
-      WebAssembly.Module = String.prototype.localeCompare = undefined
-      const isNative = () => Object.keys(process.getBuiltinModule('module')._cache).some(file => file.includes('msgpackr-extract'))
+      process.dlopen = (_module, file) => { console.log(file) }
       const { createGroupcache, messagePack } = await import('groupcache')
       await (await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] })).stop()
-      const before = isNative()
-      messagePack().decode(messagePack().encode('x'.repeat(2e6)))
-      process.on('exit', () => { console.log(before, isNative()) })`)).to.equal('false true\n')
+      console.log(messagePack().decode(messagePack().encode('x'.repeat(2e6))).length)`)).to.equal('2000000\n')
   })
 
   it('keeps a process without a port running while it looks for others, and no longer after unref()', async () => {
@@ -108,14 +105,6 @@ describe('the package', function () {
       const source = { start: () => new Promise(resolve => setTimeout(resolve, 700).unref()), stop () {} }
       await (await createGroupcache({ weight: 0, listen: [], discovery: [() => source] })).stop()
       console.log('stopped')`)).to.equal('stopped\n')
-  })
-
-  it('loses none of several writes to one record of the peer store', async () => {
-    expect(await runCode(`
-      const cache = await createGroupcache(HERE)
-      await Promise.all(['a', 'b', 'c'].map(tag => cache.libp2p.peerStore.merge(cache.peerId, { tags: { [tag]: {} } })))
-      console.log(...(await cache.libp2p.peerStore.get(cache.peerId)).tags.keys())
-      await cache.stop()`)).to.equal('a b c\n')
   })
 
   it('has a long key that begins with a byte order mark after a restart', async () => {

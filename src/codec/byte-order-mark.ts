@@ -1,7 +1,7 @@
 // msgpackr drops a byte order mark at the start of a string of more than 64 bytes, and has no option to keep it.
 // The default codec avoids such strings when it writes (kinds.ts). This file reads data that may already contain them.
 
-import type { Unpackr } from 'msgpackr'
+import type { Unpackr } from 'msgpackr/pack'
 
 const MARK = Buffer.from('\ufeff')
 /** Header lengths of str 8, 16 and 32, array 16 and 32, and map 16 and 32, by type byte. The short forms have 1. */

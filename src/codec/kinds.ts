@@ -2,7 +2,10 @@
 // MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value instead of misreading it.
 // docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class becomes the result of its toJSON, or else its data.
 
-import { C1, addExtension } from 'msgpackr'
+// eslint-disable-next-line @typescript-eslint/triple-slash-reference -- ambient declarations cannot be imported
+/// <reference path="./msgpackr.d.ts" />
+
+import { C1, addExtension } from 'msgpackr/pack'
 import { types } from 'node:util'
 import { isPlainList } from './plain-list.js'
 

@@ -1,6 +1,6 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
-import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr'
+import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
 import { DEFAULT_FORMAT } from '../constants.js'
 import { builtIn, onlyReading } from './built-in.js'
 import { fromPlain, isPlainText, toPlain } from './kinds.js'
@@ -57,18 +57,9 @@ export function messagePack<V> (): Codec<V> {
 /** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */
 const desk = Buffer.alloc(1_024)
 
-/** msgpackr's native part reads strings a quarter quicker, and pays for its loading after so many decoded bytes. */
-let bytesUntilNative = 1_000_000
-
-function loadNative (): void {
-  // if a deploy has deleted its files meanwhile, JavaScript goes on with the same results
-  import('./native-strings.js').catch(() => {})
-}
-
 /** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
 function unpack (unpackr: Unpackr, bytes: Uint8Array): unknown {
   const { length } = bytes
-  if (bytesUntilNative > 0 && (bytesUntilNative -= length) <= 0) loadNative()
   if (length === 0 || length > desk.length) return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
   desk.set(bytes)
   try {

@@ -6,7 +6,7 @@
 //          Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the number of the part. Also sealed: whether it is the last.
 //   in the parts together: records, each with its length in 4 bytes, as MessagePack
 
-import { Packr } from 'msgpackr'
+import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { unpackExactly } from '../codec/byte-order-mark.js'
 import { MAX_VALUE_BYTES } from '../constants.js'
