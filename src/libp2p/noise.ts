@@ -5,9 +5,8 @@
 // and, as the other end wakes up for two bytes, two reads there. Joined, they are one.
 
 import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
-import { createHash } from 'node:crypto'
+import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
 import { Cipher, hasNodeCipher } from './cipher.js'
-import { areKeysKept, handshakeKeys } from './handshake-keys.js'
 import { lapsed } from './lapsed.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { ICryptoInterface } from '@libp2p/noise'
@@ -148,22 +147,10 @@ export class NoiseMessages implements Decoder {
 // ---- the cryptography that Noise uses ----
 
 /** All nodes of a process share it, so that libsodium is loaded once. */
-let shared: Promise<ICryptoInterface> | undefined
+let shared: ICryptoInterface | undefined
 
-/** The option `crypto`, which every `noise()` must get: our packed copy lacks Noise's default. */
-export function noiseCrypto (): Promise<ICryptoInterface> {
-  shared ??= cryptoFor({ hasCipher: hasNodeCipher(), hasKeys: areKeysKept(handshakeKeys()) })
-  return shared
-}
-
-/** Takes all from `node:crypto`. Loads Noise's own cryptography only if this runtime lacks something. */
-export async function cryptoFor ({ hasCipher, hasKeys }: { hasCipher: boolean, hasKeys: boolean }): Promise<ICryptoInterface> {
-  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = new Cipher(hasCipher ? undefined : (await import('@libp2p/noise/crypto')).asCrypto)
-  return {
-    ...hasKeys ? handshakeKeys() : (await import('@libp2p/noise/crypto')).defaultCrypto,
-    chaCha20Poly1305Encrypt,
-    chaCha20Poly1305Decrypt,
-    hashSHA256: data => createHash('sha256').update(data.subarray()).digest(),
-    generateX25519KeyPairFromSeed () { throw new TypeError('expected no staticNoiseKey: each member makes its own') }
-  }
+/** Noise's option `crypto`. */
+export function noiseCrypto (): ICryptoInterface {
+  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = new Cipher(hasNodeCipher() ? undefined : asCrypto)
+  return shared ??= { ...defaultCrypto, chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt }
 }

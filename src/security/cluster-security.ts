@@ -7,7 +7,6 @@ import { isUint8Array } from 'node:util/types'
 import { systemClock } from '../clock.js'
 import { DEFAULT_CLUSTER, MAX_SECRETS, MIN_SECRET_BYTES, FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../constants.js'
 import { show } from '../errors.js'
-import { signingOnce } from '../libp2p/handshake-keys.js'
 import { LeanEncrypter, noiseCrypto } from '../libp2p/noise.js'
 import { hostIn, isPeerId, parsePeerId } from '../peer/addresses.js'
 import { nameOption, optionsObject } from '../validation.js'
@@ -58,14 +57,14 @@ export async function secureCluster (init: ClusterSecurityInit): Promise<Cluster
   const keys: SecretKey[] = []
   // one after the other: each takes memory while it lasts
   for (const secret of secrets) keys.push(await stretch(secret, cluster))
-  const noiseOptions = { crypto: await noiseCrypto() }
+  const noiseOptions = { crypto: noiseCrypto() }
   const encrypters = keys.length === 0
     ? [noise(noiseOptions)]
     : keys.map(key => (components: NoiseComponents) => new KeyedNoise(components, key, noiseOptions))
   return {
     connectionEncrypters: encrypters.map((encrypter, i) => components => {
       gate.log ??= components.logger.forComponent('groupcache:security')
-      const made = new LeanEncrypter(encrypter(signingOnce(components)))
+      const made = new LeanEncrypter(encrypter(components))
       const key = keys[i]
       if (key !== undefined) folderKeys.set(made, { id: key.id, material: key.prologue })
       return made

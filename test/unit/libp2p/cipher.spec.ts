@@ -1,10 +1,10 @@
 import { pureJsCrypto } from '@libp2p/noise'
+import { asCrypto } from '@libp2p/noise/crypto'
 import { expect } from 'chai'
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { Cipher, SODIUM_AFTER, encryptBorrowed } from '../../../src/libp2p/cipher.js'
-import { cryptoFor } from '../../../src/libp2p/noise.js'
 import { all, patch } from '../../support/patch.js'
 
 const bytes = (length: number, from = 0): Uint8Array => Uint8Array.from({ length }, (_, i) => (from + i) * 7 % 251)
@@ -63,8 +63,8 @@ describe('the cipher', () => {
     })
   }
 
-  it('does without that of node:crypto, which Bun lacks', async () => {
-    const cipher = await cryptoFor({ hasCipher: false, hasKeys: true })
+  it('does without that of node:crypto, which Bun lacks', () => {
+    const cipher = new Cipher(asCrypto)
     const refuse = () => (): never => { throw new Error('Unknown cipher') }
     const restore = all(patch({ prototype: crypto }, 'createCipheriv', refuse), patch({ prototype: crypto }, 'createDecipheriv', refuse))
     syncBuiltinESMExports()
