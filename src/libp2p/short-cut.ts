@@ -1,13 +1,12 @@
 // The "short way" is a fast path between a stream and its socket. A message normally passes four layers: Yamux, Noise, TCP, and Node's own. Each has lists and
 // queues, and notifies the next one by an event; for a small request that takes longer than handling the request. While no layer has anything
 // queued, the short way takes a message through all of them in one step. It writes the usual frames, and leaves each layer in the same state as the usual way.
-// It reuses the memory of encrypted bytes, or releases it. Small frames of other streams leave together, see SmallFrames.
+// It reuses the memory of encrypted bytes, or releases it.
 //
 // libp2p has no option for that. So this file replaces a method of our streams, and some methods of their connections, if their internals are as expected.
 // Otherwise, and whenever a layer has data queued, is paused, or is closing, messages take the usual way.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { afterPromises, rightAfter } from '../clock.js'
 import { MIN_RELEASED_BYTES, release } from '../tables/release.js'
 import { TAG_BYTES, encryptBorrowed, joined } from './cipher.js'
 import { lapsed } from './lapsed.js'
@@ -56,11 +55,9 @@ interface StreamLayer extends Layer {
 }
 
 interface Muxer {
-  status: string
   maConn: Noise
   streams: StreamLayer[]
   decoder: { buffer: { byteLength: number } }
-  send: (frame: BytesOrList) => boolean
   onData: (data: BytesOrList) => void
   abort: (err: Error) => void
   /** Creates a stream, whichever end opens it. */
@@ -138,7 +135,7 @@ export function listenShortly (stream: Stream, listener: (message: StreamMessage
 function isKnown (muxer: Partial<Muxer> | undefined, tcp: Partial<Tcp>): muxer is Muxer {
   const noise: Partial<Noise> | undefined = muxer?.maConn
   return noise !== undefined && isLayer(tcp) && isLayer(noise) && noise.stream !== undefined && typeof tcp.socket?.write === 'function' && typeof noise.handshake?.encrypt === 'function' && typeof noise.decoder?.decode === 'function' &&
-    typeof noise.handshake.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer.send === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
+    typeof noise.handshake.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
 }
 
 function isLayer (layer: Partial<Layer> | undefined): boolean {
@@ -165,7 +162,6 @@ class ShortWay {
   readonly #muxer: Muxer
   readonly #noise: Noise
   readonly #tcp: Tcp
-  readonly #small: SmallFrames
   /** False once a stream had unexpected internals; the short way is off then. */
   #isOpen = true
 
@@ -173,7 +169,6 @@ class ShortWay {
     this.#muxer = muxer
     this.#noise = muxer.maConn
     this.#tcp = tcp
-    this.#small = new SmallFrames(muxer, frames => this.#isWritable ? this.#write(frames) : undefined)
   }
 
   /** @returns whether it is open */
@@ -187,7 +182,6 @@ class ShortWay {
       this.#add(stream)
       return stream
     }
-    muxer.send = frame => this.#small.send(frame)
     const { onData } = tcp
     // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another listener on the socket
     const isCopying = this.#noise.decoder.isBetween !== undefined
@@ -226,26 +220,20 @@ class ShortWay {
 
   /** @returns whether the socket has room for more; undefined = nothing was done: this has to take the usual way */
   #sendFrame (stream: StreamLayer, data: BytesOrList): boolean | undefined {
-    // the waiting small frames go first: an earlier frame of this stream may be among them
-    this.#small.flush()
     const length = data.byteLength
     if (length === 0 || length > stream.sendWindowCapacity || stream.state !== ESTABLISHED) return undefined
-    if (!isWritable(stream) || !this.#isWritable) return undefined
+    if (!this.#isOpen || !isWritable(stream) || !isWritable(this.#noise) || !isWritable(this.#tcp)) return undefined
     stream.sendWindowCapacity -= length
     return this.#write(data, stream.streamId)
   }
 
-  get #isWritable (): boolean {
-    return this.#isOpen && isWritable(this.#noise) && isWritable(this.#tcp)
-  }
-
-  /** Writes one Noise message. @param streamId - undefined = `data` holds whole frames @returns whether the socket has room for more */
-  #write (data: BytesOrList, streamId?: number): boolean {
+  /** Writes one frame as one Noise message. @returns whether the socket has room for more */
+  #write (data: BytesOrList, streamId: number): boolean {
     const noise = this.#noise
     const tcp = this.#tcp
     const room = spareRoom ?? new MessageRoom()
     spareRoom = undefined
-    const encrypted = encryptBorrowed(noise.handshake, streamId === undefined ? joined(data) : room.frame(streamId, data))
+    const encrypted = encryptBorrowed(noise.handshake, room.frame(streamId, data))
     const sealed = room.message(encrypted)
     noise.metrics?.encryptedPackets.increment()
     // a socket that is behind keeps what it is given, and a short message should not keep a whole room
@@ -365,68 +353,6 @@ class MessageRoom {
     join(encrypted, this.#bytes, 2)
     this.#numbers.setUint16(0, length)
     return Buffer.from(this.#buffer, 0, 2 + length)
-  }
-}
-
-/** Most bytes that SmallFrames holds back, in one frame or in all together. */
-const MAX_SMALL_BYTES = 8 * 1024
-/** The byte of a header that has its flags, and FIN and RST in it. */
-const FLAGS_AT = 3
-const ENDING = 4 | 8
-
-/**
- * Yamux sends each frame by itself: encrypted, written, and read. Opening a stream, choosing its protocol and closing it take some ten frames of a few bytes, and
- * two members that meet open five streams. Here small frames wait until this process has nothing left to do in this tick, and leave as one message.
- */
-class SmallFrames {
-  readonly #muxer: Muxer
-  readonly #usualWay: Muxer['send']
-  readonly #shortWay: (frames: Uint8Array) => boolean | undefined
-  #waiting: Uint8Array[] = []
-  #bytes = 0
-
-  /** @param shortWay - returns undefined if it cannot take the frames now */
-  constructor (muxer: Muxer, shortWay: (frames: Uint8Array) => boolean | undefined) {
-    this.#muxer = muxer
-    this.#shortWay = shortWay
-    this.#usualWay = muxer.send.bind(muxer)
-  }
-
-  /** @returns whether more may be sent, as the multiplexer would */
-  send (frame: BytesOrList): boolean {
-    // a multiplexer that closes says goodbye, and its connection ends before the tick does
-    if (this.#bytes + frame.byteLength > MAX_SMALL_BYTES || this.#muxer.status !== 'open' || !isWritable(this.#muxer.maConn)) {
-      this.flush()
-      return this.#usualWay(frame)
-    }
-    if (this.#bytes === 0) rightAfter(this.#flushAfterPromises)
-    // the stream may write over its bytes once this returns
-    const copy = Buffer.allocUnsafe(frame.byteLength)
-    join(frame, copy, 0)
-    this.#waiting.push(copy)
-    this.#bytes += copy.length
-    // a frame that closes a stream leaves at once, because the caller may end the process next
-    return ((copy[FLAGS_AT] as number) & ENDING) === 0 || this.flush()
-  }
-
-  /** @returns as {@link send} */
-  flush (): boolean {
-    if (this.#bytes === 0) return true
-    const frames = Buffer.concat(this.#waiting, this.#bytes)
-    this.#waiting = []
-    this.#bytes = 0
-    // a connection that has ended meanwhile has told its streams
-    return this.#muxer.maConn.writeStatus === 'writable' && (this.#shortWay(frames) ?? this.#usualWay(frames))
-  }
-
-  readonly #flushAfterPromises = (): void => {
-    afterPromises(() => {
-      try {
-        this.flush()
-      } catch (err) {
-        this.#muxer.maConn.abort(err as Error)
-      }
-    })
   }
 }
 

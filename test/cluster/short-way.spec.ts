@@ -193,33 +193,7 @@ describe('a message of a stream', () => {
     expect(far.status).to.equal('open')
   })
 
-  it('leaves with the other small frames of its tick where it takes no short way, as it was when it was sent', async () => {
-    const { near, far, connection, usual, sockets } = await open(true)
-    const read = readAll(far)
-    await until(() => read.bytes === 1)
-    const before = usual()
-    const written = longBuffers(sockets.near, 'write', 0)
-    const bytes = new Uint8Array(10)
-    for (let sent = 1; sent < 51; sent += 10) {
-      bytes.set(part(sent, 10))
-      withoutShortWay(near, bytes)
-      await Promise.resolve()
-    }
-    await until(() => read.bytes === 51)
-    expect([written.length, usual() - before, connection.status]).to.deep.equal([1, 0, 'open'])
-  })
-
-  it('has left when its stream is closed', async () => {
-    const { near, far, sockets } = await open(true)
-    const read = readAll(far)
-    await until(() => read.bytes === 1)
-    const written = longBuffers(sockets.near, 'write', 0)
-    withoutShortWay(near, part(1, 10))
-    await near.close()
-    expect(written).to.have.length(1)
-  })
-
-  it('overtakes no small frame that waits, and neither does a long one, or the end of the connection', async () => {
+  it('stays in order with messages that take the usual way, and with the end of the connection', async () => {
     const { near, far, connection } = await open(true)
     const read = readAll(far)
     await until(() => read.bytes === 1)
