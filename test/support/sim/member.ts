@@ -106,7 +106,8 @@ export function createMember (process: SimNode, init: MemberInit): Member {
 }
 
 /** Returns the `groups` field of the record of a member that has one group. */
-export function announceGroup<V> (name: string, { load, ttl = Infinity, copies = 1 }: GroupOptions<V>): string {
-  const terms = { hasLoader: load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
+export function announceGroup<V> (name: string, options: GroupOptions<V>): string {
+  const { ttl = Infinity, copies = 1 } = options
+  const terms = { hasLoader: options.load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
   return tellGroups([name], () => ({ ...terms, staleWhileRevalidate: 0, staleIfError: 0 })) as string
 }

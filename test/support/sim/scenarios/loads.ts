@@ -104,7 +104,11 @@ export const loaderIsNotifiedLast: Scenario = {
     const deliver = world.hold(owner, loader)
     const removal = owner.remove(world.keys)
     const newcomer = world.process()
+    // the newcomer meets the loader first, so it has no removal to report to it
+    const wake = owner.freeze()
     newcomer.start(owner, loader)
+    await world.wait(MOMENT)
+    wake()
     await world.wait(MOMENT)
     const keys = newcomer.ownKeys
     const late = newcomer.get(keys)

@@ -95,21 +95,19 @@ export const firstMeeting: Scenario = {
 }
 
 /**
- * 1. A member is cut off from two others, and clears the group; 2. it meets one of them again;
- * 3. that one asks the third, which is still cut off from the remover.
+ * 1. A process that is alone clears the group; 2. it meets one member of a cluster;
+ * 3. that member asks an owner, which is cut off from the remover.
  */
 export const clearIsHeardLate: Scenario = {
   guardsAgainst: 'stale read',
   async script (world) {
-    const [remover, reader, owner] = await world.cluster(3)
-    const repair = world.cut(remover, reader)
-    world.cut(remover, owner)
-    const keys = owner.ownKeys
-    await world.wait(SETTLED)
-    await owner.get(keys)
+    const [reader, owner] = await world.cluster(2)
+    const [remover] = await world.cluster(1)
+    await owner.get(owner.ownKeys)
     await remover.clear()
-    repair()
-    await world.until(() => reader.sees(remover))
+    world.cut(remover, owner)
+    await remover.join(reader)
+    const keys = reader.keysOf(owner)
     await world.wait(MOMENT)
     await reader.expectCurrent(keys)
   }
