@@ -37,16 +37,8 @@ export interface Stoppable {
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   const { signals = SIGNALS, ...ending } = stopOptions(options)
-  let toldAt: number | undefined
   const listenNoMore = (): void => { for (const signal of signals) process.off(signal, onSignal) }
-  const onSignal = (signal: NodeJS.Signals): void => {
-    if (toldAt !== undefined) {
-      if (!insists(signal, toldAt)) return
-      listenNoMore()
-      endBy(signal)
-      return
-    }
-    toldAt = performance.now()
+  const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
     all.stopping++
@@ -56,7 +48,10 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
       // of several nodes the last one to stop ends the process
       if (--all.stopping === 0) endBy(signal, !hasOthers)
     })
-  }
+  }, signal => {
+    listenNoMore()
+    endBy(signal)
+  })
   all.listeners.add(onSignal)
   // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
@@ -64,11 +59,20 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
 }
 
 /**
- * Whether a repeated signal should end the process at once. It may just be a duplicate: a terminal signals all of its programs, npm passes the signal on, and nodemon
- * sends it twice. Supervisors that do not want to wait send SIGKILL.
+ * Creates a listener that calls `stop` for the first signal, and `force` for a Ctrl-C a second or more later.
+ * Other repeated signals may be duplicates: a terminal signals all of its programs, npm passes the signal on, and
+ * nodemon sends it twice. Supervisors that do not want to wait send SIGKILL.
  */
-export function insists (signal: NodeJS.Signals, toldAt: number): boolean {
-  return signal === 'SIGINT' && performance.now() >= toldAt + SAME_SIGNAL
+export function stopListener (stop: NodeJS.SignalsListener, force: NodeJS.SignalsListener): NodeJS.SignalsListener {
+  let firstAt: number | undefined
+  return signal => {
+    if (firstAt === undefined) {
+      firstAt = performance.now()
+      stop(signal)
+    } else if (signal === 'SIGINT' && performance.now() >= firstAt + SAME_SIGNAL) {
+      force(signal)
+    }
+  }
 }
 
 /** Where versions 4 and 3 of signal-exit count their listeners. Each version reads this of the others. */

@@ -1,6 +1,6 @@
 // The command `check`: says once whether the cluster is well, for scripts and probes.
 
-import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
+import { CLIENT_FLAGS, clientOf } from './client.js'
 import { CliError } from './command.js'
 import { lines, plain } from './text.js'
 import { LATE, NEW_FOR } from '../side-door/findings.js'
@@ -21,7 +21,6 @@ export const check: Command = {
   flags: { ...CLIENT_FLAGS, lenient: { type: 'boolean', help: 'exit code 0 also when the cache works but something is off' } },
   async run (parsed, shell) {
     const client = await clientOf(parsed, shell)
-    await statusOf(client)
     let looks = 0
     for await (const [event, data] of client.events('/v1/cluster', DEADLINE)) {
       if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`)

@@ -11,15 +11,12 @@ export const CLIENT_FLAGS: Readonly<Record<string, Flag>> = {
   json: { type: 'boolean', help: 'print JSON' }
 }
 
-export async function clientOf (parsed: Parsed, shell: Shell): Promise<Client> {
-  return new Client(parsed, shell, (await secretsIn('token', parsed, shell))[0]?.trim())
-}
-
-/** @throws CliError when the server that answers is no member */
-export async function statusOf (client: Client): Promise<Status> {
-  const status = await client.get<Partial<Status>>('/v1/status')
+/** Also checks that the server is a member, since another one may say yes to anything. @throws CliError */
+export async function clientOf (parsed: Parsed, shell: Shell): Promise<Client & { status: Status }> {
+  const client = new Client(parsed, shell, (await secretsIn('token', parsed, shell))[0]?.trim())
+  const status = await client.get<Status>('/v1/status')
   if (status.service !== 'groupcache') throw new CliError(`${client.url} is not the side door of a groupcache member`)
-  return status as Status
+  return Object.assign(client, { status })
 }
 
 const DEFAULT_URL = 'http://127.0.0.1:4580'
@@ -54,8 +51,8 @@ class Client {
   }
 
   /** @throws CliError */
-  async change (method: 'DELETE', path: string): Promise<void> {
-    await this.#request(method, path, CHANGE_TIMEOUT)
+  async delete (path: string): Promise<void> {
+    await this.#request('DELETE', path, CHANGE_TIMEOUT)
   }
 
   /** Yields the name and data of each server-sent event, until the member goes or the command is told to end. @param timeout - for the whole stream @throws CliError */

@@ -90,7 +90,7 @@ export async function readText (file: string, what: string): Promise<string> {
  * machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the file of `GROUPCACHE_TOKEN_FILE`, else the file that a
  * configuration names.
  *
- * @returns for a file: the secret in it; then, if it differs, the whole text, which earlier releases take for the secret
+ * @returns for a file: its secret; then, if it differs, the whole text, which earlier releases take for the secret
  * @throws CliError
  */
 export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { env }: Shell, configured?: string): Promise<string[]> {
@@ -115,7 +115,7 @@ function secretIn (text: string, variable: string): string | undefined {
   // a single word is a secret even if it begins with #
   const content = /[\s=]/.test(text) ? text.replaceAll(/^\s*#.*\s*/gm, '').trim() : text
   if (!ASSIGNMENT.test(content)) return content
-  const variables = parseEnv(content) as NodeJS.Dict<string>
+  const variables = parseEnv(content)
   const values = Object.values(variables)
   return variables[variable] ?? (values.length === 1 ? values[0] : undefined)
 }

@@ -1,6 +1,6 @@
 // The commands that ask the side door of a running member once: status, members, owner, remove.
 
-import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
+import { CLIENT_FLAGS, clientOf } from './client.js'
 import { percent, plain, size, table, time } from './text.js'
 import type { Command } from './command.js'
 import type { MemberView } from '../side-door/board.js'
@@ -11,7 +11,7 @@ export const status: Command = {
   summary: 'Whether a member is well, what it holds, and how its groups do.',
   flags: CLIENT_FLAGS,
   async run (parsed, shell) {
-    const found = await statusOf(await clientOf(parsed, shell))
+    const { status: found } = await clientOf(parsed, shell)
     if (parsed.flags.json === true) return shell.print(JSON.stringify(found))
     const { cluster, name, members, connections, uptime, memory, groups } = found
     shell.print(`member ${plain(name)} of cluster ${plain(cluster)}, up for ${time(uptime)}: sees ${members} ${members === 1 ? 'member' : 'members'}, connected to ${connections}; ${size(memory.cached)} cached, ${size(memory.rss)} in all`)
@@ -27,7 +27,6 @@ export const members: Command = {
   flags: CLIENT_FLAGS,
   async run (parsed, shell) {
     const client = await clientOf(parsed, shell)
-    await statusOf(client)
     const { members } = await client.get<{ members: MemberView[] }>('/v1/members')
     if (parsed.flags.json === true) return shell.print(JSON.stringify(members))
     shell.print(table(['name', 'state', 'keys', 'for', 'weight', 'address'], members.map(({ name, self, state, share, since, weight, multiaddrs }) =>
@@ -46,7 +45,6 @@ export const owner: Command = {
   async run (parsed, shell) {
     const [group, key] = parsed.args as [string, string]
     const client = await clientOf(parsed, shell)
-    await statusOf(client)
     const found = await client.get<Owned>(`/v1/${encodeURIComponent(group)}:owner?key=${encodeURIComponent(key)}`)
     if (parsed.flags.json === true) return shell.print(JSON.stringify(found))
     const places = found.cachedAt.map(({ name, where }) => `${plain(name)} (${where})`).join(', ')
@@ -67,9 +65,7 @@ export const remove: Command = {
   async run (parsed, shell) {
     const [group, key] = parsed.args as [string, string]
     const client = await clientOf(parsed, shell)
-    // another server may say yes to anything
-    await statusOf(client)
-    await client.change('DELETE', `/v1/${encodeURIComponent(group)}:key?key=${encodeURIComponent(key)}`)
+    await client.delete(`/v1/${encodeURIComponent(group)}:key?key=${encodeURIComponent(key)}`)
     shell.print(parsed.flags.json === true ? JSON.stringify({ removed: true, group, key }) : `removed ${plain(key)} of ${plain(group)}`)
   }
 }

@@ -2,18 +2,15 @@
 // The program `groupcache`.
 
 import { constants } from 'node:os'
-import { insists } from '../stop-on-signals.js'
+import { stopListener } from '../stop-on-signals.js'
 import { run } from './run.js'
 
 const ending = new AbortController()
-let toldAt: number | undefined
-for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.on(signal, () => {
-    if (toldAt !== undefined && insists(signal, toldAt)) process.exit(128 + constants.signals[signal])
-    toldAt ??= performance.now()
-    ending.abort(new Error(`told to end by ${signal}`))
-  })
-}
+const onSignal = stopListener(
+  signal => { ending.abort(new Error(`told to end by ${signal}`)) },
+  signal => { process.exit(128 + constants.signals[signal]) }
+)
+process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
 /** Commands whose work is not their output: a member goes on, and `check` has its exit code to give. */
 const goesOn = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
 // a program that reads only a part of the output, such as head, closes the pipe: no failure

@@ -1,6 +1,6 @@
 // The command `top`: shows what the whole cluster does, once a second.
 
-import { CLIENT_FLAGS, clientOf, statusOf } from './client.js'
+import { CLIENT_FLAGS, clientOf } from './client.js'
 import { CliError } from './command.js'
 import { firstOf } from '../flight/abort-signal.js'
 import { clock, lines, MINUTES_10, percent, plain, rate, size, sparks, table, time, wait } from './text.js'
@@ -23,7 +23,6 @@ export const top: Command = {
     if (!(left >= 1)) throw new CliError(`--count: expected a number from 1 on, got ${JSON.stringify(count)}`)
     const quitting = new AbortController()
     const client = await clientOf(parsed, { ...shell, signal: firstOf(shell.signal, quitting.signal) })
-    await statusOf(client)
     const show = (text: string): void => { shell.print(shell.isTerminal && json !== true ? CLEAR + text : text) }
     let last: { look: Look, text: string, at: number } | undefined
     let gets: Curve = []

@@ -31,9 +31,10 @@ export class Company {
   readonly #met = new Map<string, true>()
   /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
   #stranger: string | undefined
-  #fearsStrangers = false
+  /** An earlier process has met a stranger, and this one has not lived long enough to know that there is none now. */
+  fearsStrangers = false
   /**
-   * Members that have had weight 0 ever since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
+   * Members that have had weight 0 since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
    * do not count, with or without the folder: their removals succeed only through a member that keeps values.
    */
   readonly clients = new Map<string, true>()
@@ -42,20 +43,11 @@ export class Company {
     this.#init = init
   }
 
-  /** This process begins a life. */
-  begin (): void {
+  /** This process begins a life. @param names - everything in the folder */
+  begin (names: readonly string[]): void {
     this.#stranger = undefined
     this.#met.clear()
-  }
-
-  /** Notes whether an earlier process has met a stranger. @param names - everything in the folder */
-  find (names: readonly string[]): void {
-    this.#fearsStrangers = names.includes(STRANGERS)
-  }
-
-  /** An earlier process has met a member that does not share the folder, and this one has not lived long enough to know that there is none any more. */
-  get fearsStrangers (): boolean {
-    return this.#fearsStrangers
+    this.fearsStrangers = names.includes(STRANGERS)
   }
 
   /** Members that may remove a value without any later process hearing of it. */
@@ -103,8 +95,8 @@ export class Company {
 
   /** Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long enough to have met any. */
   async settle (): Promise<void> {
-    if (!this.#fearsStrangers || this.#stranger !== undefined) return
+    if (!this.fearsStrangers || this.#stranger !== undefined) return
     await this.#init.storage.remove(STRANGERS)
-    this.#fearsStrangers = false
+    this.fearsStrangers = false
   }
 }

@@ -92,11 +92,10 @@ export class KeptValues {
     this.#isOver = this.#hasFailedToRead = false
     this.#estate = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
-    this.#company.begin()
     await this.#orWarn('keeps no values', async () => {
       const names = await this.#init.storage.list()
       const before = livesIn(names)
-      this.#company.find(names)
+      this.#company.begin(names)
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
@@ -176,10 +175,9 @@ export class KeptValues {
   }
 
   async #restore (group: string): Promise<void> {
-    const { groups } = this.#init
     const { lives, removed } = await this.#estate ?? NOTHING
     for (const life of lives) {
-      if (this.#isOver || !groups.has(group)) return
+      if (this.#isOver || !this.#init.groups.has(group)) return
       await this.#read(life, group, removed).catch((err: unknown) => {
         if (!this.#hasFailedToRead) this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
         this.#hasFailedToRead = true
@@ -328,7 +326,7 @@ export class KeptValues {
       // a client is suspected as soon as its connection closes. One that is still connected counts as any member does
       const survivors = others.filter(id => !clients.has(id) || !suspects.includes(id))
       for (const id of survivors) if (clients.delete(id)) await this.#meet(id)
-      // they take up space, and this process's mark shows that they are of no use; so each may go even if another cannot
+      // makes room. This process's mark shows that they are of no use, so each may go even if another cannot
       for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
       const { unsure, fearsStrangers } = this.#company
       if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
@@ -407,27 +405,24 @@ export class KeptValues {
 }
 
 function * inTurns (groups: ReadonlyMap<string, KeptGroup>): Generator<{ group: string, key: string }> {
-  let sources = [...groups].map(([group, server]) => ({ group, left: server.memory.left()[Symbol.iterator]() }))
-  while (sources.length > 0) {
-    const open: typeof sources = []
-    for (const source of sources) {
-      const next = source.left.next()
-      if (next.done === true) continue
-      yield { group: source.group, key: next.value.key }
-      open.push(source)
+  const sources = new Map(Array.from(groups, ([group, { memory }]) => [group, memory.left()[Symbol.iterator]()]))
+  while (sources.size > 0) {
+    for (const [group, left] of sources) {
+      const next = left.next()
+      if (next.done === true) sources.delete(group)
+      else yield { group, key: next.value.key }
     }
-    sources = open
   }
 }
 
 // ---- names in the folder ----
 
-const ALIVE = /^(\d+)\.alive\.(\w+)$/
-const ENDED = /^(\d+)-(\d+)\.values\.(\w+)$/
+/** The name of a mark, or of what a stopped process has left. */
+const LIFE = /^(\d+)(?:\.alive|-(\d+)\.values)\.(\w+)$/
 
 /** Whether a path names what a stopped process has left. */
 export function isLeft (path: string): boolean {
-  return ENDED.test(path)
+  return livesIn([path]).some(isEnded)
 }
 
 function partName ({ id, began }: Life): string {
@@ -451,10 +446,11 @@ function fileOf (group: string): string {
 function livesIn (paths: readonly string[]): Life[] {
   const lives = new Map<string, Life>()
   for (const path of paths) {
-    const [, began, ended, id] = ENDED.exec(path) ?? []
-    const [, number, alive] = ALIVE.exec(path) ?? []
-    const life: Life | undefined = id !== undefined ? { id, began: Number(began), ended: Number(ended) } : alive === undefined ? undefined : { id: alive, began: Number(number) }
-    if (life !== undefined && (isEnded(life) || !lives.has(nameOfLife(life)))) lives.set(nameOfLife(life), life)
+    const [, began, ended, id] = LIFE.exec(path) ?? []
+    if (id === undefined) continue
+    const life = { id, began: Number(began) }
+    if (ended !== undefined) lives.set(nameOfLife(life), { ...life, ended: Number(ended) })
+    else if (!lives.has(nameOfLife(life))) lives.set(nameOfLife(life), life)
   }
   return [...lives.values()]
 }

@@ -6,7 +6,7 @@
 
 import { MISSED_MARGIN } from '../constants.js'
 import { concerns } from '../wire/removal.js'
-import type { Announced, Removal, Ticket } from '../wire/removal.js'
+import type { Announced, Ticket } from '../wire/removal.js'
 
 /** A process that has begun. Beginnings and ends are numbered in the order in which they came: clocks may be set. */
 export interface Life {
@@ -157,26 +157,26 @@ type KnownRemoval = Announced & { readonly by: EndedLife, readonly ago: number }
 
 /** What was removed, as far as those knew that have stopped. */
 export class Removed {
-  readonly #byName = new Map<string, Array<KnownRemoval>>()
+  /** By each key or tag that they name; by '' if they remove all of a group. */
+  readonly #byName = new Map<string, KnownRemoval[]>()
 
   constructor (ended: readonly EndedLife[]) {
-    for (const life of ended) {
-      for (const [i, announced] of life.removals.entries()) {
-        for (const name of namesIn(announced.removal)) this.#add(name, { ...announced, by: life, ago: life.removedAgo?.[i] ?? 0 })
+    for (const by of ended) {
+      for (const [i, { ticket, removal }] of by.removals.entries()) {
+        for (const name of removal.kind === 'keys' ? removal.keys : [removal.kind === 'tag' ? removal.tag : '']) {
+          const known = this.#byName.get(name) ?? []
+          known.push({ ticket, removal, by, ago: by.removedAgo?.[i] ?? 0 })
+          this.#byName.set(name, known)
+        }
       }
     }
   }
 
-  #add (name: string, announced: KnownRemoval): void {
-    const known = this.#byName.get(name)
-    if (known === undefined) this.#byName.set(name, [announced])
-    else known.push(announced)
-  }
-
   /** @param life - of the process that had the value @param heard - removals that it had heard of: its value came after them */
   has (group: string, { key, tags }: { key: string, tags: readonly string[] }, life: EndedLife, heard: ReadonlySet<Ticket>): boolean {
-    const isSuch = (known: KnownRemoval): boolean => !heard.has(known.ticket) && concerns(known.removal, key, tags) && mayHaveMissed(life, known)
-    return this.#byName.size > 0 && namesOfValue(group, key, tags).some(name => this.#byName.get(name)?.some(isSuch) === true)
+    return ['', key, ...tags].some(name => this.#byName.get(name)?.some(known =>
+      known.removal.group === group && !heard.has(known.ticket) && concerns(known.removal, key, tags) &&
+      mayHaveMissed(life, known)))
   }
 }
 
@@ -196,20 +196,4 @@ function mayHaveMissed (life: EndedLife, { by, ago }: KnownRemoval): boolean {
 /** How many milliseconds before its end a process gave another one up; undefined = it did not. */
 function lostBefore ({ lost = [] }: EndedLife, { id }: EndedLife): number | undefined {
   return lost.find(([known]) => known === id)?.[1]
-}
-
-function namesIn (removal: Removal): string[] {
-  switch (removal.kind) {
-    case 'all': return [nameOf(removal.group, 'all')]
-    case 'tag': return [nameOf(removal.group, 'tag', removal.tag)]
-    case 'keys': return removal.keys.map(key => nameOf(removal.group, 'key', key))
-  }
-}
-
-function namesOfValue (group: string, key: string, tags: readonly string[]): string[] {
-  return [nameOf(group, 'all'), nameOf(group, 'key', key), ...tags.map(tag => nameOf(group, 'tag', tag))]
-}
-
-function nameOf (...parts: string[]): string {
-  return JSON.stringify(parts)
 }

@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises'
 import { join, sep } from 'node:path'
-import { tellLifetime } from './lifetimes.js'
+import { SECOND, clockOfNext, tellLifetime, ttlOf } from './lifetimes.js'
 import type { Stamped, CurrentSite } from './entries.js'
 import type { CacheControl } from './lifetimes.js'
 
@@ -57,9 +57,6 @@ export interface UseCacheEntry {
 
 /** The header that lists a page's tags, separated by commas. */
 const TAGS_HEADER = 'x-next-cache-tags'
-const SECOND = 1_000
-/** Seconds. An entry that lives this long or longer gets no ttl, and stays until it is evicted. */
-const YEAR = 31_536_000
 /** Milliseconds that other processes wait for the first render of a route, and for the first fetch of an address. Short, because Next.js sets nothing if that fails. */
 const RENDERING = 500
 const FETCHING = 150
@@ -114,9 +111,8 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
 
     async set (key: string, value: NextValue | null, { fetchCache = false, cacheControl, revalidate }: SetContext = {}): Promise<void> {
       const control = cacheControl ?? (revalidate === undefined || fetchCache ? undefined : { revalidate })
-      const expire = control?.expire ?? YEAR
       await current()?.entries.set(await this.#id(key, fetchCache), { value, lastModified: Date.now(), cacheControl: control }, {
-        ttl: expire < YEAR ? expire * SECOND : undefined,
+        ttl: ttlOf(control?.expire),
         tags: tagsOf({ value }),
         madeAt: value === null ? undefined : shown.get(value)
       })
@@ -163,7 +159,7 @@ function asOld (found: PageEntry, lifetime: CacheControl['revalidate']): PageEnt
 function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
   const copy = value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
   if (copy !== null) shown.set(copy, madeAt)
-  return { cacheControl, lastModified: lastModified + performance.timeOrigin + performance.now() - Date.now(), value: copy }
+  return { cacheControl, lastModified: lastModified + clockOfNext(), value: copy }
 }
 
 // The output of `next build` is in the build's files, which every instance has.

@@ -1,3 +1,5 @@
+// Lifetimes and clocks as Next.js has them.
+//
 // Next.js before 16.2 looks up how long a page lives among the pages that its own process has rendered. Without that it sends no `Cache-Control`, and a CDN
 // keeps nothing. Later versions take it from the entry, and put it into the same table.
 
@@ -6,6 +8,20 @@ import { join } from 'node:path'
 
 /** Seconds; `false` = for ever. */
 export interface CacheControl { readonly revalidate?: number | false | undefined, readonly expire?: number | undefined }
+
+export const SECOND = 1_000
+/** Seconds. */
+const YEAR = 31_536_000
+
+/** The ttl of an entry that expires after so many seconds. From a year on it has none, and stays until evicted. */
+export function ttlOf (expire = YEAR): number | undefined {
+  return expire < YEAR ? expire * SECOND : undefined
+}
+
+/** Milliseconds by which the monotonic clock of Next.js is ahead of the system's clock, which may be set. */
+export function clockOfNext (): number {
+  return performance.timeOrigin + performance.now() - Date.now()
+}
 
 const TABLE = 'next/dist/server/lib/incremental-cache/shared-cache-controls.external.js'
 

@@ -4,7 +4,7 @@ import { constants } from 'node:os'
 import { serveOptions } from '../cli/serve.js'
 import { createGroupcache } from '../index.js'
 import { messageOf } from '../errors.js'
-import { endBy, insists } from '../stop-on-signals.js'
+import { endBy, stopListener } from '../stop-on-signals.js'
 import { BuildSite, Site, warn } from './entries.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from '../interface/groupcache.js'
 
@@ -75,7 +75,6 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
 function stopBeforeOthers (cache: StandaloneGroupcache): void {
   // raw listeners, so that a `once` listener stays one
   const held = SIGNALS.flatMap(signal => process.rawListeners(signal).map(listener => ({ signal, listener: listener as NodeJS.SignalsListener })))
-  let toldAt: number | undefined
   const passOn = (signal: NodeJS.Signals): void => {
     if (!process.listeners(signal).includes(onSignal)) return
     for (const each of SIGNALS) process.off(each, onSignal)
@@ -84,14 +83,9 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at work
     if (!held.some(each => each.signal === signal)) endBy(signal)
   }
-  const onSignal = (signal: NodeJS.Signals): void => {
-    if (toldAt !== undefined) {
-      if (insists(signal, toldAt)) passOn(signal)
-      return
-    }
-    toldAt = performance.now()
+  const onSignal = stopListener(signal => {
     cache.stop().catch((err: unknown) => { warn(`the member could not be stopped: ${messageOf(err)}`) }).finally(() => { passOn(signal) })
-  }
+  }, passOn)
   for (const { signal, listener } of held) process.off(signal, listener)
   for (const signal of SIGNALS) process.on(signal, onSignal)
 }

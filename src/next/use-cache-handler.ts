@@ -1,11 +1,9 @@
 // One of Next.js's `cacheHandlers`: caches the results of functions with "use cache".
 
+import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
 import type { CurrentSite, Stamped } from './entries.js'
 import type { UseCacheEntry } from './cache-handler.js'
 
-const SECOND = 1_000
-/** Seconds. An entry that lives this long or longer gets no ttl, and stays until it is evicted. */
-const YEAR = 31_536_000
 /** Milliseconds that others wait for an entry, unless its last version was slow. This can be long, because Next.js reports it when a function fails. */
 const PATIENCE = 5_000
 
@@ -35,7 +33,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       await entries?.fail(idOf(key))
       return
     }
-    const ttl = made.expire < YEAR ? made.expire * SECOND : undefined
+    const ttl = ttlOf(made.expire)
     await entries?.set(idOf(key), { ...made, timestamp: made.timestamp - clockOfNext() }, { ttl, tags: made.tags, since: made.timestamp - performance.timeOrigin })
   }
 
@@ -88,9 +86,4 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
 /** Next.js 16.2 tells releases apart by the BUILD_ID in the key, although that is this constant with `deploymentId`. */
 function idOf (key: string): string {
   return key.includes('build-TfctsWXpff2fKS') ? `use ${process.env.NEXT_DEPLOYMENT_ID} ${key}` : `use ${key}`
-}
-
-/** Milliseconds by which the monotonic clock of Next.js is ahead of the system's clock, which may be set. */
-function clockOfNext (): number {
-  return performance.timeOrigin + performance.now() - Date.now()
 }

@@ -6,7 +6,7 @@ import { OriginGroup, howFound } from './origin-group.js'
 import { relayOf } from './relay.js'
 import { bytes } from '../codec/built-in.js'
 import { MAX_VALUE_BYTES, SIDE_DOOR_GROUPS } from '../constants.js'
-import type { SideDoorSettings } from './options.js'
+import type { SideDoorGroupSettings, SideDoorSettings } from './options.js'
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
@@ -107,7 +107,7 @@ export function servedOf (door: Door, name: string): Served {
 }
 
 /**
- * As {@link servedOf}, for requests that neither read nor write values. At a store they may name any group of the cluster.
+ * As {@link servedOf}, for requests that neither read nor write values. A store accepts any group of the cluster.
  *
  * @throws Refusal
  */
@@ -148,10 +148,10 @@ const HEAD_BYTES = 128 * 1024
 const NOTHING: Envelope = { status: 404, storedAt: 0, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0, headers: {}, body: new Uint8Array(0) }
 
 /** @throws DuplicateGroupError */
-export function serve (name: string, settings: SideDoorSettings, ask: AskOrigin): Served {
+export function serve (
+  name: string, own: SideDoorGroupSettings | { group: Group<unknown> }, settings: SideDoorSettings, ask: AskOrigin
+): Served {
   const { cache, maxBodyBytes } = settings
-  const own = settings.groups.get(name)
-  if (own === undefined) throw new Error(`no settings for ${name}`)
   if ('group' in own) return ofService(own.group)
   if (own.origin === undefined && insiderOf({ settings }).isStore) return ofStore(cache.group(name))
   const origin = own.origin === undefined ? undefined : new OriginGroup({ name, settings: own, origin: own.origin, maxBodyBytes, ask, peerId: cache.peerId, relay: relayOf(cache) })

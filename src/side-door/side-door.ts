@@ -133,7 +133,7 @@ export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askO
   const taken = [...settings.groups].find(([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name))
   // a store may already have created them for other members
   if (taken !== undefined && !insiderOf({ settings }).isStore) throw new DuplicateGroupError(taken[0])
-  const groups = new Map([...settings.groups.keys()].map(name => [name, serve(name, settings, ask)]))
+  const groups = new Map(Array.from(settings.groups, ([name, own]) => [name, serve(name, own, settings, ask)]))
   const board = new Board({ settings, groups })
   const door: Door = { settings, groups, turns: turnsOf(settings.cache), sampler: board.sampler }
   const watch = new Watch({ settings, groups }, board)

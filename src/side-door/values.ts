@@ -32,7 +32,9 @@ const OWN = ['GET', 'HEAD', 'PUT', 'DELETE']
 const AGES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-if-error']
 
 /** The key that `/v1/{group}/{key}` names. Group and key are percent-encoded once; the key's slashes, and the query of an origin's path, may stand as they are. */
-export function placeInPath (door: Door, c: DoorContext, served = servedOf(door, c.req.param('group') ?? '')): RequestedKey {
+export function placeInPath (
+  door: Door, c: DoorContext, served: Served = servedOf(door, c.req.param('group') ?? '')
+): RequestedKey {
   const [, query] = /\?(.*)$/.exec(c.req.url) ?? []
   if (query !== undefined && served.origin?.urls.hasPaths !== true) throw new Refusal(400, 'BadPath', 'a query was given: a ? that belongs to the key is written %3F')
   return { served, key: `${c.req.param('key') ?? ''}${query === undefined ? '' : `?${query}`}` }
@@ -248,8 +250,8 @@ function named ({ name, peerId, self, state }: Member): { name: string, peerId: 
   return { name, peerId: peerId.toString(), self, state }
 }
 
-/** Answers `/v1/{group}:{operation}`. */
-type OperationHandler = (door: Door, c: DoorContext, served: Served) => Response | Promise<Response>
+/** Answers `/v1/{group}:{operation}`. No response means 204. */
+type OperationHandler = (door: Door, c: DoorContext, served: Served) => Promise<Response | void>
 
 /** Keys that one request may name. */
 const MAX_KEYS = 4_096
@@ -268,24 +270,11 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
     const key = (await jsonBody(c)).key as string
     await group.expire(key)
     await origin?.expireVariants(key)
-    return c.body(null, 204)
   },
-  'POST expireByTag': async (_door, c, { group }) => {
-    await group.expireByTag((await jsonBody(c)).tag as string)
-    return c.body(null, 204)
-  },
-  'POST removeMany': async (_door, c, { group }) => {
-    await group.removeMany(keysIn(await jsonBody(c)))
-    return c.body(null, 204)
-  },
-  'POST removeByTag': async (_door, c, { group }) => {
-    await group.removeByTag((await jsonBody(c)).tag as string)
-    return c.body(null, 204)
-  },
-  'POST clear': async (_door, c, { group }) => {
-    await group.clear()
-    return c.body(null, 204)
-  }
+  'POST expireByTag': async (_door, c, { group }) => group.expireByTag((await jsonBody(c)).tag as string),
+  'POST removeMany': async (_door, c, { group }) => group.removeMany(keysIn(await jsonBody(c))),
+  'POST removeByTag': async (_door, c, { group }) => group.removeByTag((await jsonBody(c)).tag as string),
+  'POST clear': (_door, _c, { group }) => group.clear()
 }
 
 /** `/v1/{group}:{operation}`; the group's own name may hold colons. @throws Refusal */
@@ -294,10 +283,11 @@ export async function operate (door: Door, c: DoorContext): Promise<Response> {
   const colon = target.lastIndexOf(':')
   const name = target.slice(colon + 1)
   const method = c.req.method === 'HEAD' ? 'GET' : c.req.method
-  const handler = Object.hasOwn(OPERATIONS, `${method} ${name}`) ? OPERATIONS[`${method} ${name}`] : undefined
+  const handler = OPERATIONS[`${method} ${name}`]
   if (handler === undefined || colon === -1) throw new Refusal(404, 'NoSuchOperation', `expected one of ${Object.keys(OPERATIONS).map(known => known.replace(' ', ' /v1/{group}:')).join(', ')}`)
   const isForValues = method !== 'DELETE' && ['key', 'getMany'].includes(name)
-  return handler(door, c, await (isForValues ? servedOf : managedOf)(door, target.slice(0, colon)))
+  const served = await (isForValues ? servedOf : managedOf)(door, target.slice(0, colon))
+  return await handler(door, c, served) ?? c.body(null, 204)
 }
 
 async function getMany (door: Door, c: DoorContext, served: Served): Promise<Response> {
