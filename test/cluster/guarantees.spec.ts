@@ -1,10 +1,7 @@
 // The guarantees between real nodes, one test each: in manual mode, where the ring is to stay as it is, over loopback.
 
 import { expect } from 'chai'
-import { systemClock } from '../../src/clock.js'
-import { LEASE } from '../../src/constants.js'
-import { GroupNotFoundError, LoadError } from '../../src/index.js'
-import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
+import { stopClusters, testNodes } from '../support/clusters.js'
 import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.js'
@@ -30,17 +27,6 @@ describe('guarantees', () => {
     })
   }
 
-  it('one load: thousands of concurrent gets of one cold key at all nodes run the loader once', async () => {
-    const nodes = await testNodes(3)
-    const groups = nodes.map(node => groupAt(node))
-    for (const name of ['n0', 'n1', 'n2']) {
-      const key = keyOwnedBy(name, groups[0] as Group<string>)
-      const values = await Promise.all(groups.flatMap(group => Array.from({ length: 1_000 }, () => group.get(key))))
-      expect(new Set(values)).to.deep.equal(new Set([`${key} from ${name}`]))
-      expect(loaded.filter(other => other === key)).to.have.length(1)
-    }
-  })
-
   it('a dead owner fails no get: its successor loads once for all, and the ring forgets it', async () => {
     const nodes = await startManual(3) as Nodes
     const groups = nodes.map(node => groupAt(node, { hot: false }))
@@ -53,13 +39,6 @@ describe('guarantees', () => {
       expect(new Set(values).size, key).to.equal(1)
       expect(loaded.filter(other => other === key), key).to.have.length(1)
     }
-  })
-
-  it('alone with two dead peers, a get loads here', async () => {
-    const nodes = await startManual(3) as Nodes
-    const [a] = nodes.map(node => groupAt(node)) as [Group<string>]
-    await Promise.all([nodes[1].stop(), nodes[2].stop()])
-    for (let i = 0; i < 20; i++) expect(await a.get(`k${i}`)).to.equal(`k${i} from n0`)
   })
 
   it('two nodes with different rings answer every key, without a loop or a hang', async () => {
@@ -102,98 +81,6 @@ describe('guarantees', () => {
     expect(first.members.map(member => member.name)).to.have.members(['n0', 'n1'])
   })
 
-  it('values move: a key that a new member takes over is fetched from its previous owner, not loaded again', async () => {
-    const cluster = await testCluster(1, { member: index => ({ name: ['first', 'second'][index] }) })
-    const before = groupAt(cluster.nodes[0] as StandaloneGroupcache)
-    const keys = Array.from({ length: 200 }, (_, i) => `key-${i}`)
-    await Promise.all(keys.map(key => before.get(key)))
-    const after = groupAt(await cluster.add())
-    await cluster.nodes[0]?.ready({ members: 2, signal: AbortSignal.timeout(5_000) })
-    const moved = keys.filter(key => after.owner(key).self)
-    expect(moved.length).to.be.greaterThan(20)
-    for (const key of keys) expect(await after.get(key)).to.equal(`${key} from first`)
-    expect(loaded).to.have.length(200)
-  })
-
-  it('an abort or a timeout is the own affair of who asked for it', async () => {
-    const nodes = await startManual(2)
-    let gate = Promise.withResolvers<string>()
-    const [a] = nodes.map(node => groupAt(node, { load: () => gate.promise })) as [Group<string>]
-    for (const name of ['n0', 'n1']) {
-      gate = Promise.withResolvers<string>()
-      const key = keyOwnedBy(name, a)
-      const controller = new AbortController()
-      const patient = a.get(key)
-      const aborted = a.get(key, { signal: controller.signal }).catch((err: Error) => err.name)
-      const timed = a.get(key, { timeout: 20 }).catch((err: Error) => err.name)
-      controller.abort()
-      expect(await aborted).to.equal('AbortError')
-      expect(await timed).to.equal('TimeoutError')
-      gate.resolve('value')
-      expect(await patient).to.equal('value')
-    }
-  })
-
-  it('a slow load is waited for, however short the rpc timeout: only silence counts', async () => {
-    const nodes = await startManual(2, { rpc: { timeout: 100 } })
-    const gate = Promise.withResolvers<string>()
-    const [a, b] = nodes.map(node => groupAt(node, { load: key => { loaded.push(key); return gate.promise } })) as [Group<string>, Group<string>]
-    const key = keyOwnedBy('n1', a)
-    const started = systemClock.now()
-    const got = a.get(key)
-    await until(() => systemClock.now() - started > 500, { what: 'five timeouts' })
-    gate.resolve('late')
-    expect(await got).to.equal('late')
-    expect(loaded).to.deep.equal([key])
-    expect(b.stats().loads).to.equal(1)
-  })
-
-  it('a peer that lacks the group is passed over, and the reason is kept', async () => {
-    const nodes = await startManual(2)
-    const here = (nodes[0] as StandaloneGroupcache).group<string>('only here', { load: key => `${key} loaded` })
-    const bad = (nodes[0] as StandaloneGroupcache).group<string>('failing here', { load: () => { throw new Error('no') } })
-    const key = keyOwnedBy('n1', here)
-    expect(await here.get(key)).to.equal(`${key} loaded`)
-    const failure = await bad.get(key).then(() => undefined, (err: unknown) => err) as LoadError
-    expect(failure).to.be.instanceOf(LoadError)
-    expect(failure.earlier).to.be.instanceOf(GroupNotFoundError)
-    expect(failure.earlier).to.include({ group: 'failing here' })
-  })
-
-  it('with loadLocallyOnLoadError off, the error of the owner is the answer and the load runs once', async () => {
-    const nodes = await startManual(2)
-    const [a] = nodes.map(node => groupAt(node, {
-      loadLocallyOnLoadError: false,
-      load: key => { loaded.push(key); throw new Error(`no at ${node.name}`) }
-    })) as [Group<string>]
-    const key = keyOwnedBy('n1', a)
-    const failure = await a.get(key).then(() => undefined, (err: unknown) => err) as LoadError
-    expect(failure).to.be.instanceOf(LoadError)
-    expect(failure.message).to.include('no at n1')
-    expect(failure.peerId?.toString()).to.equal(nodes[1]?.peerId.toString())
-    expect(loaded).to.deep.equal([key])
-  })
-
-  it('a remove whose owner is certainly dead is done by its successor, at once', async () => {
-    const nodes = await startManual(3) as Nodes
-    const groups = nodes.map(node => groupAt(node)) as [Group<string>, Group<string>, Group<string>]
-    const [a, b] = groups
-    const key = keyOwnedBy('n2', a)
-    for (const group of groups) await group.get(key)
-    await nodes[2].stop()
-    const started = systemClock.now()
-    await a.remove(key)
-    expect([a.peek(key), b.peek(key)]).to.deep.equal([undefined, undefined])
-    // and with what was loaded in its place since
-    const [first] = await Promise.all([a.get(key), b.get(key)])
-    await a.remove(key)
-    expect([a.peek(key), b.peek(key)]).to.deep.equal([undefined, undefined])
-    expect(loaded.filter(other => other === key)).to.have.length(2)
-    expect(await b.get(key)).to.equal(first)
-    expect(loaded.filter(other => other === key)).to.have.length(3)
-    expect(systemClock.now() - started).to.be.lessThan(LEASE)
-  })
-
   it('stop leaves nothing: pending gets are rejected, later ones too, and no socket is open', async () => {
     const nodes = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
     let aborted = 0
@@ -213,13 +100,6 @@ describe('guarantees', () => {
     await nodes[0].stop()
     await nodes[1].stop()
     await until(() => !process.getActiveResourcesInfo().some(resource => resource.startsWith('TCP')), { what: 'no TCP handle' })
-  })
-
-  it('two caches in one process do not meet', async () => {
-    const [a, b] = await Promise.all([startNode({ name: 'a' }), startNode({ name: 'b' })])
-    const [atA, atB] = [groupAt(a), groupAt(b)]
-    expect(await atA.get('k')).to.equal('k from a')
-    expect(await atB.get('k')).to.equal('k from b')
   })
 
   it('await using stops the node', async () => {

@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { createTestCluster } from '../../src/testing/index.js'
-import { GroupNetwork } from '../support/group-network.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group } from '../../src/index.js'
@@ -80,13 +79,6 @@ describe('a process without the loader of a group that others load', () => {
     let nth = 0
     await until(async () => (await web[0]?.get(cluster.keyOwnedBy(2, nth++)))?.by === 2)
     expect(web[0]?.owner(cluster.keyOwnedBy(2)).name).to.equal('n2')
-  })
-
-  it('is not taken at its word by a member that still holds it for the owner: that one loads', async () => {
-    const net = new GroupNetwork('b', 'a', 'c')
-    net.setRing(['c', 'b', 'a'], 'b')
-    const [a] = [net.node('a').group(), net.node('b').group(), net.node('c').group({ load: undefined })]
-    expect(await a.get('k')).to.equal('k from b')
   })
 
   it('owns its share of a group that nobody loads', async () => {

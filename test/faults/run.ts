@@ -37,7 +37,7 @@ const WIDER: Record<string, RegExp> = {
   cache: /^simulation\/coherence\./,
   coherence: /^simulation\/coherence\./,
   flight: /^simulation\/coherence\./,
-  group: /^simulation\/coherence\./,
+  group: /^simulation\/(coherence|frozen-owner)\./,
   membership: /^simulation\/membership\./,
   metrics: /^cluster\/metrics\./,
   opentelemetry: /^cluster\/traces\./,
@@ -45,6 +45,8 @@ const WIDER: Record<string, RegExp> = {
   testing: /^cluster\/testing\./
 }
 const MEMBERS = /^cluster\/(guarantees|lifecycle|secret|bad-input)\./
+/** Folders that the specs in test/guarantees/ do not run. */
+const BESIDE_GUARANTEES = ['cli', 'discovery', 'keyv', 'next', 'opentelemetry', 'side-door']
 
 const { values } = parseArgs({
   options: {
@@ -83,6 +85,7 @@ function batchesOf (copy: string, { file }: Place): Batch[] {
   return [
     { specs: near, env: { SEED: '4' } },
     { specs: own.filter(spec => !near.includes(spec)), env: { SEED: '4' } },
+    { specs: BESIDE_GUARANTEES.includes(folder) ? [] : specsOf(copy, /^guarantees\//), env: {} },
     { specs: specsOf(copy, WIDER[folder] ?? MEMBERS), env: { SEEDS: '60' } }
   ].filter(({ specs }) => specs.length > 0)
 }

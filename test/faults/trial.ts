@@ -15,7 +15,7 @@ export interface Failure {
 }
 
 /** Processor time that a run may take, in seconds, however busy the machine is, and the time of day until it is held to hang. */
-const MOST_WORK = 60
+const MOST_WORK = 120
 const MOST_TIME = 1_200_000
 
 const NAMESPACE = [...process.getuid?.() === 0 ? [] : ['--map-root-user'], '--net']

@@ -40,6 +40,8 @@ const ANNOUNCE_TIME = 500
 const SETTLE_TIME = 1_500
 /** Milliseconds for which messages can be held back before a probe fails. */
 const SHORT_HOLD = 250
+/** With `log: false`, stale answers would still cause warnings of Node.js. */
+const SILENT = { info () {}, warn () {} }
 
 let clock: VirtualClock | undefined
 let current: VirtualCluster<string> | undefined
@@ -58,7 +60,8 @@ export function useVirtualTime (): void {
     next = seeded(hash32(this.currentTest?.fullTitle() ?? ''))
   })
   afterEach(async function () {
-    if (this.currentTest?.state === 'passed' && current?.isReusable === true) await current.closeGroups()
+    if (this.currentTest?.state === 'failed') await endClusterAfterFailure()
+    else if (current?.isReusable === true) await current.closeGroups()
     else await endCluster()
   })
   after(async () => {
@@ -99,6 +102,15 @@ async function endCluster (): Promise<void> {
   current = undefined
   cluster.isShared = false
   await Promise.all(cluster.names.map(name => cluster.kill(name)))
+}
+
+/** The calls that a failed test left pending reject now. That would fail the hook, and mocha would skip the other tests. */
+async function endClusterAfterFailure (): Promise<void> {
+  const listeners = process.listeners('unhandledRejection')
+  process.removeAllListeners('unhandledRejection').on('unhandledRejection', () => {})
+  await endCluster()
+  process.removeAllListeners('unhandledRejection')
+  for (const listener of listeners) process.on('unhandledRejection', listener)
 }
 
 function virtualClock (): VirtualClock {
@@ -205,7 +217,7 @@ export class VirtualCluster<Name extends string> {
     const host = this.#network.place(0)
     const seed = createHash('sha256').update(`${name} ${this.#starts++}`).digest()
     const cache = await virtualClock().pausedDuring(generateKeyPairFromSeed('Ed25519', seed).then(privateKey => buildStandalone({
-      init: { cluster: 'test', name, log: false, discovery: [], ...init },
+      init: { cluster: 'test', name, log: SILENT, discovery: [], ...init },
       addresses: { listen: listen ?? [host.address], announce: [] },
       transport: networkTransport(this.#network, host),
       privateKey,

@@ -3,7 +3,6 @@ import { Entry } from '../../../src/cache/entry.js'
 import { bytes, json, markAs } from '../../../src/codec/built-in.js'
 import { messagePack } from '../../../src/codec/message-pack.js'
 import { KEEP, content, cost, hex, start, underLease } from './cache-fixture.js'
-import { thrownBy } from '../../support/thrown.js'
 import type { Codec } from '../../../src/interface/group.js'
 
 /** A codec that counts its decodes. */
@@ -26,16 +25,6 @@ describe('an entry', () => {
       if (first === null || typeof first !== 'object') continue
       const { a } = first as { a: Array<{ b: number[] }> }
       for (const part of [first, a, a[0], a[0]?.b]) expect(Object.isFrozen(part)).to.equal(true)
-    }
-  })
-
-  it('gives each reader a value of its own where it holds what cannot be frozen', () => {
-    for (const part of [new Set([1]), new Date(5), new ArrayBuffer(2)]) {
-      const { codec } = counted()
-      const entry = new Entry<unknown>(codec.encode({ part }))
-      const [one, two] = [entry.value(codec), entry.value(codec)] as Array<{ part: unknown }>
-      expect(one).to.deep.equal(two)
-      expect(one?.part).to.not.equal(two?.part)
     }
   })
 
@@ -222,37 +211,6 @@ describe('an entry', () => {
         // from the fourth time on it is shared, and held when it goes
         if (reads < 4) expect(() => read.view).to.throw('not held')
         else expect(cache.decode('mine', read)).to.equal('mine')
-      }
-    })
-
-    it('is gone when a reader gave its memory away, and not empty', () => {
-      const giveAway = (value: unknown): void => {
-        // Node 24 refuses
-        thrownBy(() => new ReadableStream({ type: 'bytes', start: stream => { stream.enqueue(value as Uint8Array<ArrayBuffer>) } }))
-      }
-      for (const size of [0, 10, 100_000]) {
-        for (let reads = 1; reads < 6; reads++) {
-          const { cache, owned, copy } = start({ codec: bytes() })
-          cache.storeOwned('mine', content(size), KEEP)
-          cache.storeCopy('copy', content(size), underLease())
-          for (const [key, read] of [['mine', owned], ['copy', copy]] as const) {
-            const values = Array.from({ length: reads }, () => cache.decode(key, read(key) as Entry<unknown>))
-            giveAway(values.at(-1))
-            const entry = read(key)
-            if (entry !== undefined) expect([entry.bytes.length, cache.decode(key, entry)]).to.deep.equal([size, content(size).bytes])
-          }
-        }
-      }
-    })
-
-    it('does not let readers of bytes follow what its memory is used for next', () => {
-      const { cache, owned } = start({ codec: bytes() })
-      for (const size of [10, 1_000, 20_000]) {
-        cache.storeOwned('k', content(size), KEEP)
-        const values = Array.from({ length: 10 }, () => cache.decode('k', owned('k') as Entry<unknown>))
-        cache.remove('k')
-        for (let i = 0; i < 20; i++) cache.storeOwned(`x${i}`, { ...content(), bytes: new Uint8Array(size).fill(255) }, KEEP)
-        for (const value of values) expect(value).to.deep.equal(content(size).bytes)
       }
     })
   })

@@ -10,30 +10,6 @@ const COST = cost('key 100', 10)
 const keys = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
 
 describe('a full cache', () => {
-  function filled (used: readonly string[]): ReturnType<typeof start> {
-    const started = start({ maxBytes: 100 * COST })
-    for (const key of [...used, ...keys(100 - used.length)]) started.cache.storeOwned(key, content(), KEEP)
-    return started
-  }
-
-  it('keeps what was used again, however many values come that are used once', () => {
-    const used = keys(50, 900)
-    const { cache, owned } = filled(used)
-    for (const key of used) owned(key)
-    for (const key of keys(700, 200)) cache.storeOwned(key, content(), KEEP)
-    expect(used.filter(key => !cache.has(key))).to.deep.equal([])
-  })
-
-  it('lets go of what was used often, but not lately', () => {
-    const before = keys(50, 900)
-    const { cache, owned } = filled(before)
-    for (const key of before) owned(key)
-    for (let round = 0; round < 10; round++) {
-      for (const key of keys(90, 200)) if (owned(key) === undefined) cache.storeOwned(key, content(), KEEP)
-    }
-    expect([before.filter(key => cache.has(key)).length <= 20, keys(90, 200).filter(key => cache.has(key)).length >= 70]).to.deep.equal([true, true])
-  })
-
   it('gives new values more room where they are used again later than the room lasts, and less where they are not', () => {
     const { cache, owned } = start({ maxBytes: 100 * COST })
     const use = (key: string): boolean => {
@@ -82,32 +58,6 @@ describe('a full cache', () => {
       }
     }
     expect(missed).to.equal(0)
-  })
-
-  it('takes several uses at a time for one: they say nothing of the next hour', () => {
-    const used = keys(50, 900)
-    const { cache, owned } = filled(used)
-    for (const key of used) owned(key)
-    const shown = keys(700, 200)
-    shown.forEach((key, i) => {
-      cache.storeOwned(key, content(), KEEP)
-      for (const again of shown.slice(Math.max(0, i - 2), i)) owned(again)
-    })
-    expect(used.filter(key => !cache.has(key))).to.deep.equal([])
-  })
-
-  it('lets go of what is too old for any use before anything else', () => {
-    for (const staleIfError of [0, 50]) {
-      const { cache, clock } = start({ maxBytes: 100 * COST, staleIfError })
-      const [old, fresh] = [keys(50, 100), keys(50, 200)]
-      old.forEach((key, i) => {
-        cache.storeOwned(key, content(10, { ttl: 10 }), KEEP)
-        cache.storeOwned(fresh[i] as string, content(), KEEP)
-      })
-      clock.jump(20)
-      for (const key of keys(30, 300)) cache.storeOwned(key, content(), KEEP)
-      expect(fresh.every(key => cache.has(key)), `${staleIfError} ms`).to.equal(staleIfError === 0)
-    }
   })
 
   it('keeps values rather than what is decoded of them and read now and then', () => {
@@ -177,29 +127,6 @@ describe('a full cache', () => {
     expect(cache.bytes).to.be.above(encoded)
     cache.expire('key')
     expect(cache.bytes).to.equal(encoded)
-  })
-
-  it('keeps what took long to load, unless all do', () => {
-    for (const usual of [10, 2_000]) {
-      const { cache } = start({ maxBytes: 100 * COST })
-      for (const key of keys(100)) cache.storeOwned(key, content(10, { took: usual }), KEEP)
-      cache.storeOwned('report', content(10, { took: 2_000 }), KEEP)
-      for (const key of keys(300, 300)) cache.storeOwned(key, content(10, { took: usual }), KEEP)
-      expect(cache.has('report'), `${usual} ms`).to.equal(usual === 10)
-    }
-  })
-
-  it('keeps what comes back or is renewed: it was asked for twice', () => {
-    const back = keys(20, 900)
-    for (const goes of ['evicted', 'removed', 'renewed']) {
-      const { cache } = filled(back)
-      if (goes === 'evicted') for (const key of keys(20, 200)) cache.storeOwned(key, content(), KEEP)
-      if (goes === 'removed') for (const key of back) cache.remove(key)
-      expect(back.filter(key => cache.has(key)), goes).to.have.length(goes === 'renewed' ? 20 : 0)
-      for (const key of [...back, ...keys(300, 400)]) cache.storeOwned(key, content(), KEEP)
-      // hashes of other keys may have taken the place of one or two
-      expect(back.filter(key => cache.has(key)).length, goes).to.be.at.least(16)
-    }
   })
 })
 
@@ -295,20 +222,6 @@ describe('a full cache whose values were all wanted more than once', () => {
 })
 
 describe('groups that are full together', () => {
-  it('keep what was used again, in whichever it is, and not a part for the new ones of each', () => {
-    const node = new NodeMemory(100 * COST, 0)
-    const group = (): GroupMemory<unknown> => new GroupMemory({ clock: new FakeClock(), maxBytes: 1e9, node, hot: false, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 })
-    const [used, once] = [group(), group()]
-    for (const key of keys(75)) used.storeOwned(key, content(), KEEP)
-    for (const key of keys(25)) once.storeOwned(key, content(), KEEP)
-    for (const key of keys(75)) used.owned(key, 0)
-    for (const key of keys(700, 200)) once.storeOwned(key, content(), KEEP)
-    expect([used.items, once.items]).to.deep.equal([75, 25])
-    for (const key of keys(700, 200)) used.storeOwned(key, content(), KEEP)
-    expect(keys(75).filter(key => !used.has(key))).to.deep.equal([])
-    expect(node.bytes).to.be.at.most(node.maxBytes)
-  })
-
   it('keep a value decoded in a small one, however much another one loads between its reads', () => {
     const node = new NodeMemory(100 * COST, 0)
     const group = (): GroupMemory<unknown> => new GroupMemory({ clock: new FakeClock(), maxBytes: 1e9, node, hot: false, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 })

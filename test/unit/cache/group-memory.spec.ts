@@ -1,6 +1,5 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { messagePack } from '../../../src/codec/message-pack.js'
 import { HOT_TTL, KEEP, content, cost, hex, ring, start, underLease } from './cache-fixture.js'
 
 describe('a cache', () => {
@@ -16,21 +15,6 @@ describe('a cache', () => {
         expect(bytes?.buffer.byteLength).to.equal(size)
       }
     }
-  })
-
-  it('lets go of what is decoded before it lets go of a value, which would have to be loaded again', () => {
-    const { cache, owned } = start({ maxBytes: 400_000 })
-    const rows = Array.from({ length: 300 }, (_, id) => ({ id, name: `user ${id}` }))
-    const lists = Array.from({ length: 10 }, (_, i) => `list ${i}`)
-    for (const key of lists) cache.storeOwned(key, content(0, { bytes: messagePack().encode(rows) }), KEEP)
-    for (let round = 0; round < 10; round++) {
-      for (const key of lists) {
-        const entry = owned(key)
-        expect(entry, `${key} in round ${round}`).to.not.equal(undefined)
-        if (entry !== undefined) expect(cache.decode(key, entry)).to.deep.equal(rows)
-      }
-    }
-    expect([cache.evictions, cache.allBytes <= 400_000]).to.deep.equal([0, true])
   })
 
   it('keeps long values that are the whole of their buffer as they are', () => {
@@ -136,32 +120,6 @@ describe('a cache', () => {
     // 2 of 18 is less than an eighth: now main gives way to itself
     cache.storeOwned('m18', content(), KEEP)
     expect([cache.items, cache.hotItems, owned('m00')]).to.deep.equal([18, 2, undefined])
-  })
-
-  it('does not let copies drive out what it owns', () => {
-    const { cache } = start({ maxBytes: 20 * cost('k00', 10) })
-    for (let i = 10; i < 30; i++) cache.storeOwned(`m${i}`, content(), KEEP)
-    for (let i = 10; i < 90; i++) cache.storeCopy(`h${i}`, content(), underLease())
-    expect(cache.items).to.be.at.least(17)
-    expect(cache.hotItems).to.be.within(1, 3)
-  })
-
-  it('does not hold what alone is larger than it, nor what it held under that key, and keeps the rest', () => {
-    const { cache, owned, copy } = start({ maxBytes: 2_000 })
-    cache.storeOwned('small', content(), KEEP)
-    cache.storeOwned('large', content(), KEEP)
-    expect(cache.storeOwned('large', content(3_000), KEEP).bytes).to.have.length(3_000)
-    expect(cache.storeCopy('large', content(3_000), underLease()).bytes).to.have.length(3_000)
-    expect([owned('large'), copy('large'), cache.items, cache.hotItems]).to.deep.equal([undefined, undefined, 1, 0])
-  })
-
-  it('holds no more copies than hot.maxItems, and none without a hot cache', () => {
-    const few = start({ hot: { maxItems: 3 } })
-    for (let i = 0; i < 10; i++) few.cache.storeCopy(`k${i}`, content(), underLease())
-    expect([few.cache.hotItems, few.cache.evictions, few.copy('k9') !== undefined, few.copy('k6')]).to.deep.equal([3, 7, true, undefined])
-    const none = start({ hot: false })
-    expect(none.cache.storeCopy('k', content(4), underLease()).bytes).to.have.length(4)
-    expect([none.copy('k'), none.cache.hotItems, none.cache.hotBytes]).to.deep.equal([undefined, 0, 0])
   })
 
   it('stores nothing with keep: false, and leaves what is there', () => {

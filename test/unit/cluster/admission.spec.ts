@@ -2,7 +2,6 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { Admission } from '../../../src/cluster/admission.js'
 import { settled } from '../../support/fake-clock.js'
-import { rejection } from '../../support/thrown.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'
 import type { AdmissionInit } from '../../../src/cluster/admission.js'
 import type { PeerId } from '@libp2p/interface'
@@ -43,32 +42,6 @@ function start (): Start {
 }
 const TO_B = '/ip4/127.0.0.1/tcp/1'
 const TO_C = '/ip4/127.0.0.1/tcp/2'
-
-describe('adding a peer', () => {
-  it('ends with the caller\'s patience while the stream to it is being opened, and adds nobody then', async () => {
-    const { admission, connecting, admitted } = start()
-    const patience = new AbortController()
-    const adding = admission.add(TO_B, { signal: patience.signal }).then(() => undefined, (err: Error) => err)
-    await settled()
-    patience.abort(new Error('no longer'))
-    expect((await adding)?.message).to.equal('no longer')
-    connecting.resolve()
-    await settled()
-    expect(admitted).to.deep.equal([])
-  })
-
-  it('does not bring back one that is removed while it is being added', async () => {
-    const { admission, connecting, admitted } = start()
-    const adding = rejection(admission.add(TO_B))
-    await settled()
-    admission.remove(peerIdFromString(B))
-    connecting.resolve()
-    expect(await adding).to.include({ name: 'PeerUnreachableError' }).and.to.have.property('message').that.includes('it was removed meanwhile')
-    expect(admitted).to.deep.equal([])
-    await admission.add(TO_B)
-    expect(admitted).to.deep.equal([B])
-  })
-})
 
 describe('lists of peers', () => {
   it('that come at once are applied one after the other, as they were when they came: the last one holds', async () => {

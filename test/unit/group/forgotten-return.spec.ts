@@ -1,7 +1,5 @@
 import { expect } from 'chai'
 import { lacksReturn } from '../../../src/group/forgotten-return.js'
-import { GroupNetwork } from '../../support/group-network.js'
-import { warningsOf } from '../../support/warnings.js'
 
 const db = { find: async (id: string) => ({ id }) }
 
@@ -18,15 +16,4 @@ describe('a loader without a return', () => {
     [false, db.find.bind(db)]
   ]
   for (const [lacks, load] of rows) it(`is ${lacks ? '' : 'not '}${load.toString().replace(/\s+/g, ' ')}`, () => { expect(lacksReturn(load.toString())).to.equal(lacks) })
-
-  it('is told once', async () => {
-    const net = new GroupNetwork('a')
-    net.groupName = 'forgotten'
-    const group = net.node('a').group<unknown>({ load: async id => { await db.find(id) } })
-    const warnings = await warningsOf('GROUPCACHE_NO_RETURN', async () => {
-      for (const id of ['1', '2', '3']) expect(await group.get(id)).to.equal(undefined)
-    })
-    expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.match(/^the loader of group "forgotten" has no `return`/)
-  })
 })

@@ -1,8 +1,6 @@
 import { expect } from 'chai'
-import * as errors from '../../../src/errors.js'
-import { GroupNetwork } from '../../support/group-network.js'
-import { rejection } from '../../support/thrown.js'
-import { PEER_ID } from '../coherence/fake-network.js'
+import * as errors from '../../src/errors.js'
+import { PEER_ID } from './coherence/fake-network.js'
 
 const cause = new Error('the cause')
 const at = { group: 'g', key: 'k', peerId: PEER_ID, cause }
@@ -73,25 +71,4 @@ describe('a value in a message', () => {
     [[1, 2], 'an array of 2'], [() => 1, 'a function'], [class {}, 'a function'], [{}, '[object Object]'], [Symbol('s'), '[object Symbol]'], [new Map(), '[object Map]'], [Object.create(null), '[object Object]']
   ]
   for (const [value, text] of shown) it(`is ${text}`, () => { expect(errors.show(value)).to.equal(text) })
-})
-
-describe('a LoadError from afar', () => {
-  it('says at which member it was, and what the loader said there', async () => {
-    const net = new GroupNetwork('b', 'a')
-    net.node('b').group({ load: () => { throw new RangeError('no such user') } })
-    const err = await rejection(net.node('a').group({ loadLocallyOnLoadError: false }).get('k'))
-    expect(err).to.be.instanceOf(errors.LoadError)
-    expect(err).to.include({ group: 'g', key: 'k', peerId: net.node('b').peerId })
-    expect((err.cause as Error).message).to.equal('no such user')
-    expect(err.message).to.equal(`loading "k" of group "g" failed at ${net.node('b').peerId.toString()}: no such user`)
-    expect(err.stack, 'no stack of another process').to.not.include('RangeError')
-  })
-
-  it('tells in `earlier` why the members before gave no value', async () => {
-    const net = new GroupNetwork('x', 'b', 'a')
-    net.node('x').isUp = false
-    net.node('b').group({ load: () => { throw new Error('no database at b') } })
-    const err = await rejection(net.node('a').group({ load: () => { throw new Error('none here either') } }).get('k'))
-    expect([(err.cause as Error).message, (err.earlier as Error).message.includes('no database at b')]).to.deep.equal(['none here either', true])
-  })
 })

@@ -1,13 +1,11 @@
-// What a group does with more than it can do.
+// What the queue of loads does with more than the loader can do.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT, MAX_WAITING_GETS, OVERLOADED_WAIT, OVERLOAD_PATIENCE } from '../../../src/constants.js'
+import { MAX_LOAD_WAIT, OVERLOADED_WAIT, OVERLOAD_PATIENCE } from '../../../src/constants.js'
 import { OverloadedError } from '../../../src/errors.js'
 import { Cancellation } from '../../../src/flight/abort-signal.js'
 import { LoadPace, LoadQueue, OverloadWatch } from '../../../src/group/load-queue.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
-import { GroupNetwork } from '../../support/group-network.js'
-import { rejection } from '../../support/thrown.js'
 
 /** A queue of loads that take their time, and what came of each. */
 class Line {
@@ -168,59 +166,5 @@ describe('the queue of loads, when too many come', () => {
     }
     expect(line.refused).to.deep.equal([])
     expect(line.done.length).to.be.within(1_150, 1_200)
-  })
-
-  it('answers with the old value where there is one, as when the load had failed', async () => {
-    const net = new GroupNetwork('a')
-    let hangs = false
-    const group = net.node('a').group({ ttl: 100, staleIfError: 1e9, maxConcurrentLoads: 1, load: key => hangs ? new Promise<string>(() => {}) : `v${key}`, loadTimeout: 1e6 })
-    await group.get('old')
-    await net.clock.advance(100)
-    hangs = true
-    const first = rejection(group.get('hangs'))
-    const old = group.get('old')
-    await net.clock.advance(MAX_LOAD_WAIT)
-    expect(await old).to.equal('vold')
-    net.node('a').isOpen = false
-    void group.close()
-    expect((await first).name).to.equal('NotStartedError')
-  })
-})
-
-describe('gets that wait', () => {
-  it(`are no more than ${MAX_WAITING_GETS} in a group: one more is refused, whatever its key, and none of another group is`, async () => {
-    const net = new GroupNetwork('a')
-    const release = Promise.withResolvers<string>()
-    const group = net.node('a').group({ load: () => release.promise })
-    const waiting = Array.from({ length: MAX_WAITING_GETS - 2 }, () => group.get('one'))
-    const batch = group.getMany(['one', 'two'])
-    await settled()
-    for (const key of ['one', 'two', 'three']) expect(await rejection(group.get(key))).to.be.instanceOf(OverloadedError)
-    const [outcome] = await group.getManySettled(['one'])
-    expect(outcome?.status).to.equal('rejected')
-    release.resolve('v')
-    expect(new Set(await Promise.all(waiting))).to.deep.equal(new Set(['v']))
-    expect(await batch).to.deep.equal(['v', 'v'])
-    expect(await group.get('four')).to.equal('v')
-  })
-
-  it('make room when they leave, or fail', async () => {
-    const net = new GroupNetwork('a')
-    const group = net.node('a').group({ load: () => new Promise<string>(() => {}), loadTimeout: 100 })
-    const caller = new AbortController()
-    const fill = (options?: object): Array<Promise<unknown>> => Array.from({ length: MAX_WAITING_GETS / 64 }, () => group.getManySettled(Array.from({ length: 64 }, (_, i) => `${i}`), options))
-    const left = fill(caller)
-    await settled()
-    expect(await rejection(group.get('k'))).to.be.instanceOf(OverloadedError)
-    caller.abort(new Error('mine'))
-    await Promise.all(left)
-    const failed = fill()
-    await settled()
-    expect(await rejection(group.get('k'))).to.be.instanceOf(OverloadedError)
-    await net.clock.advance(100)
-    await Promise.all(failed)
-    const last = rejection(group.get('k'))
-    await net.clock.advance(100)
-    expect((await last).name).to.equal('LoadError')
   })
 })

@@ -1,0 +1,93 @@
+// What callers see when a loader throws or hangs.
+
+import { expect } from 'chai'
+import { LoadError } from '../../src/index.js'
+import { CountingOrigin } from '../support/counting-origin.js'
+import { ODD_THROWS, rejection } from '../support/thrown.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
+import type { VirtualCluster } from '../support/virtual-cluster.js'
+
+describe('a loader', () => {
+  useVirtualTime()
+  let cluster: VirtualCluster<'a' | 'b' | 'c'>
+  /** Member b owns it, and c is the successor. */
+  let key: string
+
+  beforeEach(async () => {
+    cluster = await sharedCluster('a', 'b', 'c')
+    key = cluster.key('b', 'c')
+  })
+
+  const fail = (): never => { throw new RangeError('no such user') }
+
+  it('that fails at the owner runs again at the caller, not at the successor', async () => {
+    const { a, b } = await cluster.group(name => name === 'b' ? { load: fail } : {})
+    expect(await a.get(key)).to.equal(`${key} from a`)
+    expect(b.stats()).to.include({ loads: 1, loadErrors: 1 })
+    expect(a.stats()).to.include({ loads: 1, loadErrors: 0, peerGets: 1, peerErrors: 1, items: 0 })
+  })
+
+  it('that fails at both gives the caller\'s error as the cause, and the owner\'s as `earlier`', async () => {
+    const cause = new Error('no disk')
+    const { a } = await cluster.group(name => ({ load: name === 'b' ? fail : () => { throw cause } }))
+    const err = await rejection(a.get(key))
+    expect(err).to.be.instanceOf(LoadError).and.include({ key, group: a.name, cause, peerId: undefined })
+    expect(err.earlier).to.be.instanceOf(LoadError).with.nested.property('cause.message', 'no such user')
+  })
+
+  it('runs only at the owner with loadLocallyOnLoadError: false, and the error names that member', async () => {
+    const { a } = await cluster.group({ load: fail, loadLocallyOnLoadError: false })
+    const err = await rejection(a.get(key))
+    const owner = a.owner(key).peerId.toString()
+    expect(err).to.be.instanceOf(LoadError).and.include({ key, group: a.name }).and.have.nested.property('cause.message', 'no such user')
+    expect([String(err.peerId), err.message]).to.deep.equal([owner, `loading "${key}" of group "${a.name}" failed at ${owner}: no such user`])
+    expect(err.stack).to.not.include('RangeError')
+    expect(a.stats().loads).to.equal(0)
+  })
+
+  for (const [what, make] of ODD_THROWS) {
+    it(`that throws or rejects with ${what} fails with a LoadError at every member`, async () => {
+      const odd = make() as Error
+      for (const load of [() => { throw odd }, () => Promise.reject(odd)]) {
+        const { a, b } = await cluster.group({ load, loadLocallyOnLoadError: false })
+        const err = await rejection(b.get(key))
+        expect([err instanceof LoadError, err.cause === odd]).to.deep.equal([true, true])
+        expect(await rejection(a.get(key))).to.be.instanceOf(LoadError)
+      }
+    })
+  }
+
+  it('that hangs is aborted and fails at loadTimeout; its late value is not kept, and its key is free again', async () => {
+    const origin = new CountingOrigin({ isSlow: true })
+    const { a, b } = await cluster.group({ load: origin.load, loadTimeout: 100, loadLocallyOnLoadError: false })
+    const failures = Promise.all([rejection(b.get(key)), rejection(a.get(key))])
+    await sleep(99)
+    expect(origin.aborted).to.deep.equal([false])
+    expect(await duration(failures)).to.equal(1)
+    for (const err of await failures) expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('did not settle within 100 ms')
+    expect((await failures)[0].cause).to.include({ name: 'TimeoutError' })
+    await origin.finish()
+    origin.isSlow = false
+    expect(await a.get(key)).to.equal('v2')
+    await sleep(100)
+    expect([origin.aborted, b.stats().loadErrors]).to.deep.equal([[true, false], 1])
+  })
+
+  it('may return nested thenables, and has 30 s by default', async () => {
+    const thenable = (then: (resolve: (value: unknown) => void) => void): Promise<string> => ({ then }) as unknown as Promise<string>
+    const { b } = await cluster.group({ load: wanted => thenable(resolve => { resolve(thenable(inner => { if (wanted === key) inner('value') })) }) })
+    expect(await b.get(key)).to.equal('value')
+    expect(await duration(rejection(b.get(cluster.key('b', 'a'))))).to.equal(30_000)
+  })
+
+  it('that has no return statement causes one warning', async () => {
+    const group = cluster.member('a').group<unknown>('no return', { load: async id => { await Promise.resolve(id) } })
+    const warnings = await warningsOf('GROUPCACHE_NO_RETURN', async () => {
+      for (const id of cluster.keys(3, 'a')) expect(await group.get(id)).to.equal(undefined)
+    })
+    expect(warnings).to.have.length(1)
+    expect(warnings[0]).to.match(/^the loader of group "no return" has no `return`/)
+  })
+})

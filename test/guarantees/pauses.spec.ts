@@ -1,0 +1,107 @@
+// A process that was paused may have missed removals, so it resyncs with the others before it answers from memory.
+
+import { expect } from 'chai'
+import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../src/constants.js'
+import { CountingOrigin } from '../support/counting-origin.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, eventually, isPending, sleep } from '../support/virtual-time.js'
+
+const MANUAL = { membership: 'manual' } as const
+
+describe('a process that was paused', () => {
+  useVirtualTime()
+
+  it('answers neither callers nor members before all others have told what it missed, and keeps the rest', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
+    const { a, b, c } = await cluster.group({ load: new CountingOrigin().load })
+    const keys = cluster.keys(2, 'a') as [string, string]
+    for (const key of keys) await a.get(key)
+    const releases = [cluster.hold('b', 'a'), cluster.hold('b', 'c')]
+    const removed = b.remove(keys[0])
+    cluster.stall(MAX_STANDSTILL)
+    expect(keys.map(key => a.peek(key))).to.deep.equal([undefined, undefined])
+    const gets = [a.getMany(keys), a.get(keys[1]), c.get(keys[1])]
+    expect(await isPending(Promise.race(gets), 200)).to.equal(true)
+    for (const release of releases) release()
+    await removed
+    expect(await Promise.all(gets)).to.deep.equal([['v3', 'v2'], 'v2', 'v2'])
+  })
+
+  it('drops everything when a member does not tell in time, but not for a member that is dead', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
+    const { a } = await cluster.group({ load: new CountingOrigin().load })
+    const key = cluster.key('a')
+    await a.get(key)
+    await cluster.kill('c')
+    cluster.stall(MAX_STANDSTILL)
+    expect([a.peek(key), await a.get(key)]).to.deep.equal([undefined, 'v1'])
+    cluster.isolate('b')
+    cluster.stall(MAX_STANDSTILL)
+    expect(await duration(a.get(key))).to.be.within(CATCH_UP_TIMEOUT, CATCH_UP_TIMEOUT + 500)
+    expect(a.peek(key)).to.equal('v2')
+  })
+
+  it('needs no resync after a short pause, and has missed nothing when it is alone', async () => {
+    const cluster = await startCluster(['a'])
+    const { a } = await cluster.group({ load: new CountingOrigin().load })
+    await a.get('k')
+    cluster.stall(MAX_STANDSTILL / 2)
+    expect(a.peek('k')).to.equal('v1')
+    cluster.stall(60_000)
+    expect(await a.get('k')).to.equal('v1')
+  })
+
+  it('neither shares nor keeps a load that began before the pause', async () => {
+    const cluster = await startCluster(['a', 'b'], MANUAL)
+    const origin = new CountingOrigin({ isSlow: true })
+    const { a } = await cluster.group({ load: origin.load })
+    const key = cluster.key('a')
+    const before = a.get(key)
+    await sleep()
+    cluster.stall(MAX_STANDSTILL)
+    const after = a.get(key)
+    await origin.finish(2)
+    await origin.finish(1)
+    expect([await before, await after, a.peek(key)]).to.deep.equal(['v1', 'v2', 'v2'])
+  })
+
+  it('shows a loader no previous value before it has resynced', async () => {
+    const cluster = await startCluster(['a', 'b'], MANUAL)
+    const origin = new CountingOrigin()
+    const { a } = await cluster.group({ load: origin.load, ttl: 1_000, staleWhileRevalidate: 60_000, maxConcurrentLoads: 1 })
+    const [key, busy] = cluster.keys(2, 'a') as [string, string]
+    await a.get(key)
+    cluster.age(1_000)
+    origin.isSlow = true
+    const first = a.get(busy)
+    await sleep()
+    await a.get(key)
+    await sleep()
+    cluster.hold('b', 'a')
+    cluster.stall(MAX_STANDSTILL)
+    await origin.finish(2)
+    await first
+    expect(origin.loads.map(({ key, context }) => [key, context.previous])).to.deep.equal([[key, undefined], [busy, undefined], [key, undefined]])
+  })
+})
+
+describe('a member that was declared dead while it was cut off', () => {
+  useVirtualTime()
+
+  it('learns what was removed meanwhile before it answers as a member again, and so do the others', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b } = await cluster.group({ load: new CountingOrigin().load })
+    const keys = [...cluster.keys(2, 'a'), cluster.key('b')] as [string, string, string]
+    for (const key of keys) await b.get(key)
+    cluster.isolate('a')
+    await eventually(() => cluster.member('a').members.length === 1 && cluster.member('b').members.length === 2)
+    await Promise.all([b.remove(keys[0]), a.remove(keys[2])])
+    const seen: unknown[] = []
+    cluster.member('a').addEventListener('member:join', ({ detail }) => { if (detail.name === 'b') seen.push(a.peek(keys[0])) })
+    cluster.member('b').addEventListener('member:join', () => { seen.push(b.peek(keys[2])) })
+    cluster.heal()
+    await eventually(() => cluster.names.every(name => cluster.member(name).members.length === 3))
+    expect(seen).to.deep.equal([undefined, undefined])
+    for (const group of [a, b]) expect([await group.get(keys[0]), await group.get(keys[1]), await group.get(keys[2])]).to.deep.equal(['v4', 'v2', 'v5'])
+  })
+})
