@@ -13,6 +13,7 @@ import { Cluster } from './cluster/cluster.js'
 import { makeTag } from './cluster/group-holders.js'
 import { TermsWatch } from './cluster/group-terms.js'
 import { thisMachine } from './cluster/machine.js'
+import { nextLabel } from './cluster/machine.js'
 import { Readiness, Search } from './cluster/readiness.js'
 import { Groups, storeSettings } from './cluster/store-groups.js'
 import { AnyCodec } from './codec/any-codec.js'
@@ -65,6 +66,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly [serviceDependencies]: string[]
   readonly peerId: PeerId
   readonly name: string
+  readonly displayName: string
   readonly cluster: string
   readonly #components: GroupcacheComponents
   readonly #log: Logger
@@ -90,7 +92,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #terms = new TermsWatch({
     groups: this.#groups,
     // a store copies the settings of its groups from the others, so there is nothing to compare
-    others: () => this.#groups.isOfStore ? [] : this.members.filter(({ self }) => !self).map(({ peerId, name }) => ({ id: peerId.toString(), name })),
+    others: () => this.#groups.isOfStore ? [] : this.members.filter(({ self }) => !self).map(({ peerId, displayName }) => ({ id: peerId.toString(), name: displayName })),
     termsOf: (member, group) => this.#cluster.view.terms(member, group),
     tagOf: makeTag
   })
@@ -107,6 +109,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#log = components.logger.forComponent('groupcache')
     this.peerId = components.peerId
     this.name = settings.name ?? components.peerId.toString()
+    this.displayName = settings.name ?? nextLabel()
     this.cluster = settings.cluster
     this.#handOver = settings.handOver
     this.#hasSources = settings.discovery.length > 0
@@ -137,7 +140,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       onOtherApplication: other => { warnOfOtherApplication(application, other) },
       onOtherLoader: warnOfOtherLoader,
       name: this.name,
-      isUnnamed: settings.name === undefined,
+      label: settings.name === undefined ? this.displayName : undefined,
       weight: settings.weight,
       zone: settings.zone,
       isStore: settings.store,
@@ -319,9 +322,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       const isNews = Date.now() - warnedAt >= WARNED_EVERY
       if (old !== undefined && isNews) {
         warnedAt = Date.now()
-        this.#operatorLog.tell('warn', 'GROUPCACHE_OLD_VALUES', `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`)
+        this.#operatorLog.tell('warn', 'GROUPCACHE_OLD_VALUES', `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`, { group })
       } else if (old === undefined && warnedAt >= since) {
-        this.#operatorLog.tell('info', 'GROUPCACHE_NEW_VALUES', `group ${show(group)} loads new values again, after ${Math.ceil((Date.now() - since) / 1_000)} s`)
+        this.#operatorLog.tell('info', 'GROUPCACHE_NEW_VALUES', `group ${show(group)} loads new values again, after ${Math.ceil((Date.now() - since) / 1_000)} s`, { group })
       }
     }
   }

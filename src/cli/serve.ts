@@ -15,7 +15,7 @@ import type { Units } from '../units.js'
 export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   config: { type: 'string', short: 'c', value: 'FILE', help: 'JSON with these options, by their names here' },
   cluster: { type: 'string', value: 'NAME', help: 'only members of the same one meet; default "default"' },
-  name: { type: 'string', value: 'NAME', help: 'this member\'s place on the ring; default its peer id' },
+  name: { type: 'string', value: 'NAME', help: 'this member\'s place on the ring; default its peer id, shown as host and pid' },
   zone: { type: 'string', value: 'NAME', help: 'where it runs, such as eu-1a: second copies of values go to another zone' },
   listen: { type: 'string', multiple: true, value: 'ADDR', help: 'HOST:PORT or multiaddr for the other members; default 0.0.0.0:0, or this machine only where discovery is host or none' },
   announce: { type: 'string', multiple: true, value: 'ADDR', help: 'address to tell the others instead' },
@@ -255,7 +255,7 @@ async function runMember (parsed: Parsed, shell: Shell, known: typeof SERVE_FLAG
     })
     // the member takes up the values of its folder, for two seconds at the most, before it announces that it is up
     if (node.folder !== undefined) await cache.ready({ members: 1 })
-    shell.print(`member ${cache.name} of cluster ${cache.cluster} at ${cache.multiaddrs.join(' ')}`)
+    shell.print(`member ${cache.displayName} of cluster ${cache.cluster} at ${cache.multiaddrs.join(' ')}`)
     shell.print(`side door at ${open.url}, groups ${Object.keys(groups ?? {}).map(name => JSON.stringify(name)).join(', ')}`)
     await new Promise<void>(resolve => {
       if (shell.signal.aborted) resolve()

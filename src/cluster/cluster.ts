@@ -49,8 +49,8 @@ export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<
   /** Two caches of this process load a group in different ways. */
   onOtherLoader: (group: string) => void
   name: string
-  /** The user gave no `name`. */
-  isUnnamed: boolean
+  /** Host and pid, if the user gave no `name`. */
+  label: string | undefined
   weight: number
   /** The `zone` option. */
   zone: string | undefined
@@ -94,12 +94,12 @@ export class Cluster {
   constructor (init: ClusterInit) {
     const { components, clock, log } = init
     this.#init = init
-    this.#warnings = new NetworkWarnings(init.name, init.emitWarning)
+    this.#warnings = new NetworkWarnings(init.label ?? init.name, init.emitWarning)
     const self = components.peerId.toString()
     const isManual = init.membership === 'manual'
     // a peer that the user names becomes a member, whatever it runs
     const application = isManual ? undefined : init.application
-    const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone }) }
+    const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone, label: init.label }) }
     this.#refused = new RefusedPeers(application, other => { this.#refuse(other) })
     this.#cachesHere = application === undefined
       ? undefined
@@ -125,7 +125,7 @@ export class Cluster {
       mayJoin: id => !this.#refused.has(id) && init.mayJoin?.(id) !== false,
       isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
-      takePlace: isManual || !init.isUnnamed || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
+      takePlace: isManual || init.label === undefined || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
       strangers: () => this.#gossip?.strangers ?? [],
       onRefused: id => { this.#hangUp(id, 'it is refused, for what it sent') },
       onReadmitted: id => { this.#readmit(id) },
@@ -378,7 +378,7 @@ export class Cluster {
 
   /** A member as warnings name it. */
   #party (id: string): Party {
-    return { name: this.view.get(id)?.name ?? id, address: this.#dialler.triedAt(peerIdOf(id)) }
+    return { name: this.view.get(id)?.displayName ?? id, address: this.#dialler.triedAt(peerIdOf(id)) }
   }
 
   #addressesOf (id: string): readonly Multiaddr[] {

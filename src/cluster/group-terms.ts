@@ -120,7 +120,7 @@ export class TermsWatch {
         const what = there === undefined ? [] : differences(terms, there, tagOf)
         if (what.length === 0) continue
         this.#told.add(group)
-        process.emitWarning(`group ${show(group)} has other settings at member ${show(name)}, so results depend on which process owns a key: ${what.join('; ')}. Give the group the same settings everywhere`, warningOf('GROUPCACHE_SETTINGS_DIFFER'))
+        process.emitWarning(`group ${show(group)} has other settings at member ${JSON.stringify(name)}, so results depend on which process owns a key: ${what.join('; ')}. Give the group the same settings everywhere`, warningOf('GROUPCACHE_SETTINGS_DIFFER'))
         break
       }
     }

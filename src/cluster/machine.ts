@@ -1,4 +1,4 @@
-// Names the machine that this process runs on, so that members know which of them die together.
+// Names where this process runs: for members, to know which of them die together, and for operators.
 
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
@@ -9,11 +9,21 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const MACHINE_CHARACTERS = 12
 
 /**
- * Returns the same id in all processes of a machine, in containers or not. It is a hash: other members, and other programs' logs, learn neither the kernel's id nor the host's name.
+ * Returns the same id in all processes of a machine, in containers or not. It is a hash, which does not reveal the kernel's id.
  *
  * @param read - reads a file as text
  */
 export function thisMachine (read = readSystemFile): string {
   const id = read(BOOT_ID).trim()
   return createHash('sha256').update(`groupcache machine ${id === '' ? hostname() : id}`).digest('base64url').slice(0, MACHINE_CHARACTERS)
+}
+
+let labels = 0
+
+/**
+ * Returns the label of a member without a name: host and pid as syslog writes them, such as `web-1[4711]`. In
+ * Kubernetes the host is the pod. Further members in the same process are numbered: `web-1[4711]#2`.
+ */
+export function nextLabel (): string {
+  return `${hostname()}[${process.pid}]${++labels === 1 ? '' : `#${labels}`}`
 }

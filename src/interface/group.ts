@@ -15,7 +15,10 @@ export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 /** One node of the cluster, as this node sees it. */
 export interface Member {
   readonly peerId: PeerId
+  /** Its `name` option, or else its peer id. */
   readonly name: string
+  /** How logs and the live page show it: its `name` option, or else its host and pid, such as `web-1[4711]`. */
+  readonly displayName: string
   /** This node itself. */
   readonly self: boolean
   readonly state: MemberState

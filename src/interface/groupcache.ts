@@ -112,7 +112,7 @@ export interface GroupcacheInit {
    * This node's position on the ring; give it a stable one and a restart gets the same keys back. Each process needs its own name. If two live
    * processes share one, the older keeps it; the other owns nothing, and its `ready` rejects with NameTakenError.
    *
-   * @default the peer id
+   * @default the peer id; logs and the live page then show the host and pid
    */
   name?: string | undefined
   /**
@@ -167,12 +167,15 @@ export interface GroupcacheInit {
    * Where this node logs, one line each, that a member died, is back or has left, that a loader fails or has recovered, that a group has too little
    * memory, or that a member cannot be reached: `console`, or a logger of pino or winston. false: no log, but a group that answers with old values still causes warnings of Node.
    *
-   * @default warnings of Node, which it prints; docs/troubleshooting.md has their codes
+   * @default warnings of Node, except that a member has left; docs/troubleshooting.md has their codes
    */
   log?: GroupcacheLog | false | undefined
 }
 
-/** The logger methods that this node calls. `console` and the loggers of pino and winston have them. */
+/**
+ * The logger methods that this node calls. `console` and the loggers of pino and winston have them. A logger that also
+ * has `child(fields)`, as pino and winston do, gets the fields of each line that way.
+ */
 export interface GroupcacheLog {
   info (message: string): void
   warn (message: string): void
@@ -236,6 +239,8 @@ export interface GroupcacheStats {
 export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   readonly peerId: PeerId
   readonly name: string
+  /** See {@link Member.displayName}. */
+  readonly displayName: string
   readonly cluster: string
   /** Where other nodes reach this one, peer id included; empty until started. */
   readonly multiaddrs: Multiaddr[]

@@ -27,10 +27,14 @@ export interface MemberRecord {
   readonly zone?: string
   /** The same for all processes of one machine. */
   readonly machine?: string
+  /** Host and pid of a member without a name, for display. */
+  readonly label?: string
 }
 
 /** The optional fields of a record, each with its limit in bytes. */
-const OWN_WORD = { app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES } as const
+const OWN_WORD = {
+  app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES, label: MAX_NAME_BYTES
+} as const
 type OwnWord = Pick<MemberRecord, keyof typeof OWN_WORD>
 const OWN_WORDS = Object.keys(OWN_WORD) as Array<keyof OwnWord>
 
@@ -75,9 +79,11 @@ function isText (value: unknown, maxBytes: number): value is string {
 
 /** Returns `record` with the optional fields of `source`; the same object if they are equal already. */
 export function describedBy (source: OwnWord | undefined, record: MemberRecord): MemberRecord {
-  if (OWN_WORDS.every(field => source?.[field] === record[field])) return record
-  const { app: _app, groups: _groups, zone: _zone, machine: _machine, ...rest } = record
-  return { ...rest, ...ownWordIn({ ...source }) }
+  // a label decides nothing, so one that another member relays is better than none
+  const fields = { ...source, label: source?.label ?? record.label }
+  if (OWN_WORDS.every(field => fields[field] === record[field])) return record
+  const { app: _app, groups: _groups, zone: _zone, machine: _machine, label: _label, ...rest } = record
+  return { ...rest, ...ownWordIn(fields) }
 }
 
 /** Weights outside this range would leave a member with next to nothing, or crowd out the others. */

@@ -16,12 +16,12 @@ const PLACED_WITHIN = 90_000
 /** Milliseconds that a member's replacement may be there before its death is known here. */
 const NOTICED_WITHIN = 15_000
 
-interface NotedMember { readonly name: string, readonly id: string, readonly at: number }
+interface NotedMember { readonly name: string, readonly displayName: string, readonly id: string, readonly at: number }
 interface Dead extends NotedMember { readonly place: string, readonly hadKeys: boolean }
 /** `at` is when it joined, or took its place. */
 interface Newcomer { readonly at: number, readonly hasPlace: boolean }
 
-/** The dead member whose place another one takes, and how many milliseconds ago it died. */
+/** The display name of the dead member whose place another one takes, and how many milliseconds ago it died. */
 export interface Replaced { readonly name: string, readonly ago: number }
 
 export class MemberEvents {
@@ -56,7 +56,8 @@ export class MemberEvents {
   }
 
   /** Records an event. @returns the dead member that a joining member replaces, if any */
-  note (kind: MemberEvent['kind'], { name, id, weight = 1 }: { name: string, id: string, weight?: number }): Replaced | undefined {
+  note (kind: MemberEvent['kind'], member: { name: string, displayName?: string, id: string, weight?: number }): Replaced | undefined {
+    const { name, displayName = name, id, weight = 1 } = member
     const at = this.#clock.now()
     const place = this.#places.get(id)?.place ?? name
     this.#places.delete(id)
@@ -66,10 +67,12 @@ export class MemberEvents {
     const replaced = isNew ? this.#forget(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
     // a member with a name waits for no place
     if (isNew && weight === 0 && name === id) this.#newcomers.set(id, { at, hasPlace: false })
-    if (kind === 'fail') this.#died({ name, id, at, place, hadKeys: weight > 0 })
+    if (kind === 'fail') this.#died({ name, displayName, id, at, place, hadKeys: weight > 0 })
     else this.#dead.delete(name)
+    // the page dismisses a member by its display name, but one without a name is listed under its id
+    if (kind === 'dismiss') this.#dead.delete(id)
     if (kind === 'join' && this.#events.length === 0 && at - this.#startedAt < FINDING) return undefined
-    this.#events.unshift({ kind, name, id, at })
+    this.#events.unshift({ kind, name, displayName, id, at })
     this.#events.length = Math.min(this.#events.length, MAX_EVENTS)
     this.count++
     return replaced
@@ -118,7 +121,7 @@ export class MemberEvents {
     if (dead === undefined) return undefined
     this.#dead.delete(dead.name)
     this.count++
-    return { name: dead.name, ago: this.#clock.now() - dead.at }
+    return { name: dead.displayName, ago: this.#clock.now() - dead.at }
   }
 
   /** The dead members for which no newcomer stands in. */
@@ -137,7 +140,7 @@ export class MemberEvents {
 
   tell (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
     const now = this.#clock.now()
-    const told = ({ name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
+    const told = ({ displayName: name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
     return { events: this.#events.map(event => ({ kind: event.kind, ...told(event) })), missing: this.#missing().map(told) }
   }
 }

@@ -24,6 +24,9 @@ interface OperatorLogInit {
   emitWarning?: (message: string, options: { type: string, code: string }) => void
 }
 
+/** What a structured log gets with a line, besides `code` and `cluster`. */
+type Fields = Readonly<Record<string, string | number | undefined>>
+
 interface LoggedTrouble {
   readonly since: number
   /** When the group was last seen in trouble. */
@@ -41,17 +44,22 @@ export class OperatorLog {
   }
 
   /** @param before - the member that died whose place this one takes @param left - members that there are now @param keepers - those of them that own keys */
-  member (kind: MemberEvent['kind'], { name, multiaddrs = [], weight = 1 }: Pick<Member, 'name'> & Partial<Pick<Member, 'multiaddrs' | 'weight'>>, before: Replaced | undefined, left: number, keepers = left): void {
+  member (kind: MemberEvent['kind'], member: Pick<Member, 'name'> & Partial<Member>, before: Replaced | undefined, left: number, keepers = left): void {
+    const { displayName: name = member.name, peerId, multiaddrs = [], weight = 1 } = member
+    // not show(), which would not print the long name of a pod
+    const who = `member ${JSON.stringify(name)}`
+    const fields = { member: name, peerId: peerId?.toString(), members: left }
     const count = `${left} ${left === 1 ? 'member' : 'members'}`
     const address = multiaddrs.find(each => !isLoopback(each)) ?? multiaddrs[0]
     const where = address === undefined ? '' : ` at ${hostAndPort(address)}`
     // two processes without an open port lose each other with the last member that leads from one to the other
     const fate = address === undefined && weight === 0 && keepers === 0 ? 'died, or is out of reach' : 'died'
-    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `member ${show(name)}${where} ${fate}: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`)
-    if (kind === 'leave') this.#say('info', 'GROUPCACHE_MEMBER_LEFT', `member ${show(name)} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`)
+    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `${who}${where} ${fate}: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`, fields)
+    // a graceful departure is routine, so it is not worth a warning of Node
+    if (kind === 'leave' && this.#init.log !== undefined) this.#say('info', 'GROUPCACHE_MEMBER_LEFT', `${who} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`, fields)
     if (kind !== 'join' || before === undefined) return
     const ago = duration(before.ago)
-    this.#say('info', 'GROUPCACHE_MEMBER_BACK', before.name === name ? `member ${show(name)} is back after ${ago}: ${count}` : `member ${show(name)} takes the place of ${show(before.name)}, which died ${ago} ago: ${count}`)
+    this.#say('info', 'GROUPCACHE_MEMBER_BACK', before.name === name ? `${who} is back after ${ago}: ${count}` : `${who} takes the place of ${JSON.stringify(before.name)}, which died ${ago} ago: ${count}`, fields)
   }
 
   /** Logs troubles of the groups. Call this every few seconds. */
@@ -68,9 +76,9 @@ export class OperatorLog {
   readonly warn = (message: string, { code }: { code: string }): void => { this.#emit('warn', code, message) }
 
   /** Logs a change in the answers that callers get. If the log is off, emits a warning of Node instead. */
-  tell (level: 'info' | 'warn', code: string, message: string): void {
+  tell (level: 'info' | 'warn', code: string, message: string, fields?: Fields): void {
     if (this.#init.log === false) this.#emitByNode(level, code, message)
-    else this.#emit(level, code, message)
+    else this.#emit(level, code, message, fields)
   }
 
   #loader (group: GroupFigures, now: number): void {
@@ -88,10 +96,10 @@ export class OperatorLog {
         outage: `the loader of group ${show(name)} fails for every key${reason}`,
         hanging: `the loader of group ${show(name)} has brought no value for ${duration(unanswered)}, and callers wait`,
         failing: `the loader of group ${show(name)} fails for ${percent(recentFailed, recentGets)} of the gets${reason}`
-      }[trouble])
+      }[trouble], { group: name })
     } else if (before !== undefined && now - before.seen >= CALM) {
       this.#failing.delete(name)
-      this.#say('info', 'GROUPCACHE_LOADER_WELL', `the loader of group ${show(name)} is well again, after ${duration(before.seen - before.since)} and ${(loadErrors - before.errors).toLocaleString('en')} failed loads`)
+      this.#say('info', 'GROUPCACHE_LOADER_WELL', `the loader of group ${show(name)} is well again, after ${duration(before.seen - before.since)} and ${(loadErrors - before.errors).toLocaleString('en')} failed loads`, { group: name })
     }
   }
 
@@ -99,29 +107,34 @@ export class OperatorLog {
     const { name, maxBytes, recentAgain, recentGets, recentServed = 0, recentMs } = group
     const before = this.#small.get(name)
     if (isTooSmall({ recentAgain, recentGets: Math.max(recentGets, recentServed) }, before !== undefined)) {
-      if (before === undefined) this.#say('warn', 'GROUPCACHE_MEMORY_SMALL', `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} values a second are dropped for room and loaded again. Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`)
+      if (before === undefined) this.#say('warn', 'GROUPCACHE_MEMORY_SMALL', `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} values a second are dropped for room and loaded again. Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`, { group: name })
       this.#small.set(name, { since: now, seen: now, errors: 0 })
     } else if (before !== undefined && now - before.seen >= 20 * CALM) {
       this.#small.delete(name)
     }
   }
 
-  #say (level: 'info' | 'warn', code: string, text: string): void {
-    this.#emit(level, code, `cluster ${show(this.#init.cluster)}: ${text}`)
+  #say (level: 'info' | 'warn', code: string, text: string, fields: Fields): void {
+    this.#emit(level, code, `cluster ${show(this.#init.cluster)}: ${text}`, fields)
   }
 
-  #emit (level: 'info' | 'warn', code: string, line: string): void {
-    const { log } = this.#init
+  #emit (level: 'info' | 'warn', code: string, line: string, fields?: Fields): void {
+    const { log, cluster } = this.#init
     if (log === false) return
     if (log === undefined) this.#emitByNode(level, code, line)
     // all members tell of the same event, so a log that throws or rejects would end all their processes at once
-    else Promise.resolve(`groupcache: ${line}`).then((text): unknown => log[level](text)).catch(() => { this.#emitByNode(level, code, line) })
+    else Promise.resolve(`groupcache: ${line}`).then((text): unknown => withFields(log, { code, cluster, ...fields })[level](text)).catch(() => { this.#emitByNode(level, code, line) })
   }
 
   #emitByNode (level: 'info' | 'warn', code: string, line: string): void {
     const { emitWarning = warnByNode } = this.#init
     emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })
   }
+}
+
+/** pino takes fields before the message and winston after it, but both have child loggers that add them. */
+function withFields (log: GroupcacheLog & { child?: (fields: Fields) => GroupcacheLog }, fields: Fields): GroupcacheLog {
+  return typeof log.child === 'function' ? log.child(fields) : log
 }
 
 function heirs (count: number): string {

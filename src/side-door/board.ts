@@ -11,6 +11,7 @@ import type { GroupcacheEvents } from '../interface/groupcache.js'
 
 export interface MemberView {
   name: string
+  displayName: string
   peerId: string
   self: boolean
   state: Member['state']
@@ -45,6 +46,7 @@ export interface Status {
   service: 'groupcache'
   cluster: string
   name: string
+  displayName: string
   peerId: string
   /** Milliseconds since the side door opened. */
   uptime: number
@@ -124,6 +126,7 @@ export class Board {
       service: 'groupcache',
       cluster: cache.cluster,
       name: cache.name,
+      displayName: cache.displayName,
       peerId: cache.peerId.toString(),
       uptime: Math.round(performance.now() - this.#openedAt),
       members,
@@ -139,13 +142,13 @@ export class Board {
     const now = performance.now()
     const shares = this.#shares ??= this.#share()
     const view = (member: Member, since: number): MemberView => {
-      const { name, self, state, weight, incarnation } = member
+      const { name, displayName, self, state, weight, incarnation } = member
       const peerId = member.peerId.toString()
-      return { name, peerId, self, state, weight, incarnation, multiaddrs: member.multiaddrs.map(String), share: shares.get(peerId) ?? 0, since: Math.round(now - since) }
+      return { name, displayName, peerId, self, state, weight, incarnation, multiaddrs: member.multiaddrs.map(String), share: shares.get(peerId) ?? 0, since: Math.round(now - since) }
     }
     const present = this.#door.settings.cache.members.map(member => view(member, this.#firstSeen.get(member.peerId.toString()) ?? now))
     const gone = [...this.#gone.values()].filter(({ at }) => now - at < goneFor).map(({ member, at }) => view(member, at))
-    return [...present, ...gone].sort((a, b) => a.name < b.name ? -1 : 1)
+    return [...present, ...gone].sort((a, b) => a.displayName < b.displayName ? -1 : 1)
   }
 
   snapshot (): Snapshot {

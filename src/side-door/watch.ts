@@ -294,7 +294,7 @@ export class Watch {
     const gets = settled.reduce((sum, { groups }) => groups.reduce((sum, { recentGets }) => sum + recentGets, sum), 0)
     const wasSlow = this.#look?.whole.verdict.help.some(help => help?.manual === 'slow-gets')
     const verdict = this.#steady.next(verdictOf({ isStopped: !isReady(this.#door), members, groups, missing: happened.missing.map(({ name }) => name), gets, slow, rates: history.latest }, wasSlow), now)
-    this.#look = { ...snapshot, members, whole: { at, verdict, rates: history.latest, groups, hottest: this.#hottest, marks: this.#marks(happened.marks, history, at), holdings: holdingsOf([...seen.values()].flatMap(({ news }) => news ?? []), at) } }
+    this.#look = { ...snapshot, name: snapshot.displayName, members, whole: { at, verdict, rates: history.latest, groups, hottest: this.#hottest, marks: this.#marks(happened.marks, history, at), holdings: holdingsOf([...seen.values()].flatMap(({ news }) => news ?? []), at) } }
     const isFirst = history.length === 1
     for (const watcher of this.#watchers) {
       if (isFirst || hadNews) watcher.history(history.columns())
@@ -310,6 +310,7 @@ export class Watch {
     const known = new Set(views.map(({ peerId }) => peerId))
     // hides a gone member whose name a present member has taken: a mark shows that change
     const shown = [...views.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))), ...missing.filter(({ id }) => !known.has(id)).map(viewOf)]
+      .map(view => ({ ...view, name: view.displayName }))
     const findings = findingsOf(shown.map((view): MemberFacts => {
       const { isOld = false, answeredAt = now, figures, answers = [] } = seen.get(view.peerId) ?? {}
       const late = answers.filter(({ delay }) => delay > LATE)
@@ -365,7 +366,7 @@ export class Watch {
   }
 
   #ownerOf (group: string, key: string): string | undefined {
-    return (this.#door.groups.get(group)?.group.owner(key) ?? insiderOf(this.#door).ownerOf(key))?.name
+    return (this.#door.groups.get(group)?.group.owner(key) ?? insiderOf(this.#door).ownerOf(key))?.displayName
   }
 
   #removals (now: number): Mark[] {
@@ -386,7 +387,7 @@ export class Watch {
 
 /** A member that this one has never seen, because it died before. */
 function viewOf ({ name, id, at }: Missing): MemberView {
-  return { name, peerId: id, self: false, state: 'dead', weight: 1, incarnation: 0, multiaddrs: [], share: 0, since: Date.now() - at }
+  return { name, displayName: name, peerId: id, self: false, state: 'dead', weight: 1, incarnation: 0, multiaddrs: [], share: 0, since: Date.now() - at }
 }
 
 function medianOf (numbers: readonly number[]): number {

@@ -177,7 +177,7 @@ export class GroupNode implements Peers {
     this.self = self
     this.ring = ring
     const peerId = peerIdFromString(PEER_IDS[index] ?? PEER_IDS[0])
-    this.#member = { peerId, name: self, self: false, state: 'alive', weight: 1, incarnation: 0, multiaddrs: [] }
+    this.#member = { peerId, name: self, displayName: self, self: false, state: 'alive', weight: 1, incarnation: 0, multiaddrs: [] }
     this.clock = new NodeClock(network.clock)
     this.coherence = new Coherence({
       onlyAsks: () => false,

@@ -13,7 +13,7 @@ describe('what an operator is told', () => {
     return { clock, log, said }
   }
 
-  it('is who died, is back, or has left', () => {
+  it('is who died or is back, and by default not who has left', () => {
     const { log, said } = start()
     log.member('join', { name: 'm2' }, undefined, 3)
     log.member('fail', { name: 'm2', multiaddrs: ['/ip4/127.0.0.1/tcp/4001', '/ip4/10.0.1.3/tcp/4001'].map(text => multiaddr(text)) }, undefined, 2)
@@ -28,7 +28,6 @@ describe('what an operator is told', () => {
       'MEMBER_DIED cluster "shop": member "m2" at 10.0.1.3:4001 died: 2 members now answer for its keys',
       'MEMBER_BACK cluster "shop": member "m2" is back after 40 s: 3 members',
       'MEMBER_BACK cluster "shop": member "new\\nline" takes the place of "m3", which died 10 min ago: 3 members',
-      'MEMBER_LEFT cluster "shop": member "m2" has left: 1 member remains',
       'MEMBER_DIED cluster "shop": member "asks" died: it had no keys',
       'MEMBER_DIED cluster "shop": member "store" died: 1 member now answers for its keys',
       'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left',

@@ -1,0 +1,106 @@
+// How members appear to operators: in logs, warnings, the command line and the data of the live page.
+
+import { expect } from 'chai'
+import { hostname } from 'node:os'
+import { pino } from 'pino'
+import { stopClusters, testCluster } from '../support/clusters.js'
+import { startCluster, stopNodes } from '../support/nodes.js'
+import { closeDoors, openAt } from '../support/side-doors.js'
+import { until } from '../support/until.js'
+import { warningsOf } from '../support/warnings.js'
+import type { GroupcacheOptions } from '../../src/index.js'
+import type { Look } from '../../src/side-door/watch.js'
+import type { StandaloneService } from '../../src/standalone-node.js'
+
+const PEER_ID = /12D3KooW/
+
+type Three = [StandaloneService, StandaloneService, StandaloneService]
+
+async function unnamed (options: GroupcacheOptions = {}): Promise<Three> {
+  return await startCluster(3, { name: undefined, ...options }) as Three
+}
+
+/** The first state of the live page that satisfies `isWanted`. */
+async function pageData (url: string, isWanted: (look: Look) => boolean): Promise<Look> {
+  const { body } = await fetch(`${url}/v1/cluster`)
+  let text = ''
+  for await (const chunk of (body as ReadableStream<Uint8Array>).pipeThrough(new TextDecoderStream())) {
+    text += chunk
+    const looks = [...text.matchAll(/^event: look\ndata: (.*)\n/gm)].map(([, json = '']) => JSON.parse(json) as Look)
+    const look = looks.find(isWanted)
+    if (look !== undefined) return look
+  }
+  throw new Error('the stream ended')
+}
+
+describe('a member without a name', () => {
+  afterEach(closeDoors)
+  afterEach(stopNodes)
+
+  it('has its host and pid as its display name at all members, and its peer id as its name', async () => {
+    const nodes = await unnamed()
+    const expected = nodes.map(({ peerId, displayName }) => [peerId.toString(), displayName])
+    for (const node of nodes) {
+      expect(node.displayName).to.include(`${hostname()}[${process.pid}]`)
+      expect(node.members.map(({ name, displayName }) => [name, displayName])).to.have.deep.members(expected)
+    }
+    expect(new Set(nodes.map(({ displayName }) => displayName)).size).to.equal(3)
+  })
+
+  it('is shown by its display name in warnings', async () => {
+    const [a, b] = await unnamed()
+    const warnings = await warningsOf('GroupcacheWarning', async () => {
+      a.group('group', { load: String, ttl: '1m' })
+      const warned = new Promise(resolve => process.once('warning', resolve))
+      b.group('group', { load: String, ttl: '1h' })
+      await warned
+      await b.kill()
+      await until(() => a.members.length === 2)
+    })
+    expect(warnings.join('\n')).to.match(/other settings at member "[^"]+\[\d+\]/).and.not.match(PEER_ID)
+    expect(warnings.join('\n')).to.include(`member "${b.displayName}" `).and.include('died')
+  })
+
+  it('is shown by its display name on the live page, also when it has died, and can be dismissed [long]', async () => {
+    const [a, b, c] = await unnamed({ log: false })
+    await c.kill()
+    await until(() => a.members.length === 2 && b.members.length === 2)
+    // opened after the death, so it knows of that member from events alone
+    const { url } = await openAt(a, {})
+    const look = await pageData(url, ({ members }) => members.length === 3)
+    expect(look.members.map(({ name }) => name)).to.have.members([a, b, c].map(({ displayName }) => displayName))
+    expect(look.whole.verdict.reasons.join()).to.include(`${c.displayName} died`)
+    expect(JSON.stringify([look.name, look.whole])).to.not.match(PEER_ID)
+    const query = new URLSearchParams({ name: c.displayName, id: c.peerId.toString() })
+    await fetch(`${url}/v1/members?${query.toString()}`, { method: 'DELETE' })
+    const after = await pageData(url, ({ members }) => members.length === 2)
+    expect(after.whole.marks[0]).to.include({ kind: 'dismiss', name: c.displayName })
+  })
+})
+
+describe('the log', () => {
+  afterEach(stopClusters)
+
+  it('gives a structured logger fields as well as a sentence', async () => {
+    const lines: unknown[] = []
+    const log = pino({ base: null, timestamp: false }, { write: line => lines.push(JSON.parse(line)) })
+    // as long as the name of a pod can be
+    const name = 'pod-'.padEnd(63, 'x')
+    const cluster = await testCluster(2, { member: index => index === 0 ? { log } : { name } })
+    const peerId = cluster.nodes[1]?.peerId.toString()
+    await cluster.nodes[1]?.stop()
+    await until(() => lines.length > 0)
+    const msg = `groupcache: cluster "test": member "${name}" has left: 1 member remains`
+    const fields = { code: 'GROUPCACHE_MEMBER_LEFT', cluster: 'test', member: name, peerId, members: 1 }
+    expect(lines).to.deep.equal([{ level: 30, ...fields, msg }])
+  })
+
+  it('does not turn a graceful departure into a warning', async () => {
+    const { nodes: [a, b] } = await testCluster(2)
+    const warnings = await warningsOf('GroupcacheWarning', async () => {
+      await b?.stop()
+      await until(() => a?.members.length === 1)
+    })
+    expect(warnings).to.deep.equal([])
+  })
+})
