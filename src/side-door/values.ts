@@ -246,8 +246,8 @@ async function change ({ turns, settings: { timeout } }: Door, { served, key }: 
   }
 }
 
-function named ({ name, peerId, self, state }: Member): { name: string, peerId: string, self: boolean, state: string } {
-  return { name, peerId: peerId.toString(), self, state }
+function named ({ name, displayName, peerId, self, state }: Member): object {
+  return { name, displayName, peerId: peerId.toString(), self, state }
 }
 
 /** Answers `/v1/{group}:{operation}`. No response means 204. */

@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { hostname } from 'node:os'
 import { pino } from 'pino'
+import { command } from '../support/cli.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import { startCluster, stopNodes } from '../support/nodes.js'
 import { closeDoors, openAt } from '../support/side-doors.js'
@@ -59,6 +60,16 @@ describe('a member without a name', () => {
     })
     expect(warnings.join('\n')).to.match(/other settings at member "[^"]+\[\d+\]/).and.not.match(PEER_ID)
     expect(warnings.join('\n')).to.include(`member "${b.displayName}" `).and.include('died')
+  })
+
+  it('is shown by its display name on the command line', async () => {
+    const nodes = await unnamed()
+    const { url } = await openAt(nodes[0], {})
+    const members = await command(['members', '--url', url])
+    for (const { displayName } of nodes) expect(members.out).to.include(displayName)
+    expect(members.out).to.not.match(PEER_ID)
+    expect((await command(['status', '--url', url])).out).to.include(`member ${nodes[0].displayName} of`)
+    expect((await command(['owner', 'default', 'key', '--url', url])).out).to.include(`owner      ${nodes[0].displayName}`)
   })
 
   it('is shown by its display name on the live page, also when it has died, and can be dismissed [long]', async () => {

@@ -370,7 +370,7 @@ async function tellSize (group, key, target) {
   if (found?.held) say(target, `${size(found.held.bytes)}, ${found.held.where === 'stale' ? 'old' : found.held.ttl === null ? 'no end' : `${time(found.held.ttl)} left`}`)
 }
 
-/** @typedef {{ name: string }} Named */
+/** @typedef {{ displayName: string }} Named */
 /**
  * @typedef {object} Found
  * @property {string} group
@@ -388,9 +388,9 @@ function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, val
   /** @type {Array<[string, Node | string]>} */
   const entries = []
   /** @param {Named[]} members */
-  const names = members => members.map(({ name }) => name).join(', ')
+  const names = members => members.map(({ displayName }) => displayName).join(', ')
   const copies = cachedAt.filter(({ where }) => where === 'hot')
-  entries.push(['owner', successor === null ? owner.name : `${owner.name}, and then ${successor.name}`], ['copies', copies.length === 0 ? 'none' : names(copies)])
+  entries.push(['owner', successor === null ? owner.displayName : `${owner.displayName}, and then ${successor.displayName}`], ['copies', copies.length === 0 ? 'none' : names(copies)])
   const seconds = cachedAt.filter(({ where }) => where === 'second')
   if (seconds.length > 0) entries.push(['if the owner dies', names(seconds)])
   if (unknown.length > 0) entries.push(['no answer', names(unknown)])
