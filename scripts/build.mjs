@@ -4,6 +4,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -36,8 +37,9 @@ try {
 }
 cpSync('src/side-door/page', 'dist/side-door/page', { recursive: true })
 
-const { bin, exports } = JSON.parse(readFileSync('package.json', 'utf8'))
+const { bin, exports, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
 await pack()
+keepPublicTypes()
 // npx runs the program of a clone where it lies
 for (const program of Object.values(bin)) chmodSync(program, 0o755)
 for (const { types } of Object.values(exports)) {
@@ -82,6 +84,23 @@ async function pack () {
     }
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
+}
+
+/** Deletes the declarations that no entry reaches. The others may only name packages that users have. */
+function keepPublicTypes () {
+  const reached = new Set(Object.values(exports).flatMap(({ types }) => types === undefined ? [] : join(types.import)))
+  for (const file of reached) {
+    const code = readFileSync(file, 'utf8').replace(/\/\*.*?\*\//gs, '')
+    for (const [, name] of code.matchAll(/(?:\bfrom |\bimport[ (])['"]([^'"]+)/g)) {
+      if (name.startsWith('.')) reached.add(join(dirname(file), name.replace(/\.js$/, '.d.ts')))
+      else if (!isBuiltin(name) && !(name in { ...dependencies, ...peerDependencies })) {
+        throw new Error(`${file} names ${name}, which is not installed with the package: mark the export @internal`)
+      }
+    }
+  }
+  for (const entry of readdirSync('dist', { recursive: true })) {
+    if (entry.endsWith('.d.ts') && !reached.has(join('dist', entry))) rmSync(join('dist', entry))
+  }
 }
 
 /** What the licence of a package wants to be told to whoever gets a copy of it, with the version that was packed. */

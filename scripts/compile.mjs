@@ -44,8 +44,6 @@ export async function compile () {
     outdir: folder,
     allowOverwrite: true,
     bundle: true,
-    // it has a native part
-    external: ['msgpackr'],
     // package.json's list of files with side effects is of dist/
     ignoreAnnotations: true,
     platform: 'node',

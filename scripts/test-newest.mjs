@@ -1,4 +1,4 @@
-// Builds and tests with the newest version of each dependency that package.json allows, without the lock file: as who installs this package gets them.
+// Builds and tests with the newest version of each dependency that package.json allows, without the lock file, to see what an update would break.
 // In a folder of its own; the one that you work in stays as it is. Further arguments go to scripts/test.mjs.
 
 import { execFileSync } from 'node:child_process'

@@ -60,6 +60,7 @@ const KEEPERS_WITHIN = 1_500
 /** Milliseconds between two checks for such a member. */
 const KEEPERS_LOOK = 2
 
+/** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
   readonly [Symbol.toStringTag] = 'groupcache'
   readonly [serviceCapabilities] = ['groupcache']

@@ -2,8 +2,8 @@
 
 import { expect } from 'chai'
 import { execFile, spawn } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs'
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -16,6 +16,10 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const start = promisify(execFile)
 const CLUSTER = "cluster: 'reports'"
 const PROGRAM = /```js\n(.*?making report.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
+const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string, exports: object }
+const TARBALL = `./groupcache-${version}.tgz`
+// where `npx -p … -c …` runs the tests, an inner npx would take those options for its own
+const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
 
 describe('installed into an empty folder', function () {
   // npm installs all tools of a clone to build it
@@ -26,12 +30,36 @@ describe('installed into an empty folder', function () {
   })
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'groupcache in a folder '))
-    await writeFile(join(folder, 'package.json'), '{ "private": true }')
+    await writeFile(join(folder, 'package.json'), '{ "private": true, "type": "module" }')
   })
   afterEach(() => rm(folder, { recursive: true }))
 
-  async function install (source: string): Promise<void> {
-    await start('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', source], { cwd: folder })
+  const pack = (): Promise<unknown> => start('npm', ['pack', '--pack-destination', folder], { cwd: ROOT })
+
+  /** Runs a package manager, which must not warn. */
+  async function quietly (command: string, ...args: string[]): Promise<void> {
+    const { stdout, stderr } = await start(command, args, { cwd: folder, env })
+    expect(stdout + stderr).to.not.match(/warn/i)
+  }
+
+  const npm = (...args: string[]): Promise<void> => quietly('npm', ...args, '--no-audit', '--no-fund', '--prefer-offline')
+
+  /** Checks the declarations of all dependencies, too. */
+  async function compiles (file: string): Promise<void> {
+    const options = ['--noEmit', '--strict', '--target', 'es2022', '--lib', 'esnext', '--module', 'nodenext']
+    const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')]
+    const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
+    const { stdout } = await start(process.execPath, [compiler, ...options, ...types, file], { cwd: folder })
+      .catch((err: unknown) => { throw new Error(`tsc failed:\n${(err as { stdout: string }).stdout}`, { cause: err }) })
+    expect(stdout).to.equal('')
+  }
+
+  function expectSmall (): void {
+    const modules = join(folder, 'node_modules')
+    const { packages } = JSON.parse(readFileSync(join(modules, '.package-lock.json'), 'utf8')) as { packages: object }
+    const files = readdirSync(modules, { recursive: true, encoding: 'utf8' })
+    expect(Object.keys(packages)).to.have.length.at.most(25)
+    expect(files.reduce((sum, file) => sum + statSync(join(modules, file)).size, 0)).to.be.at.most(20e6)
   }
 
   async function works (): Promise<void> {
@@ -49,26 +77,48 @@ describe('installed into an empty folder', function () {
     expect(stdout).to.match(/serve/)
     const door = await start(process.execPath, ['--print', "typeof require('groupcache/side-door').createSideDoor"], { cwd: folder })
     expect(door.stdout.trim()).to.equal('function')
-    expect(existsSync(join(folder, 'node_modules/groupcache/dist/index.d.ts'))).to.equal(true)
+    const entries = Object.keys(exports).filter(entry => entry !== './package.json')
+    await writeFile(join(folder, 'app.ts'), entries.map((entry, i) => `export * as entry${i} from 'groupcache${entry.slice(1)}'\n`).join(''))
+    await compiles('app.ts')
   }
 
-  it('from a tarball', async () => {
-    await start('npm', ['pack', '--pack-destination', folder], { cwd: ROOT })
-    await install(`./groupcache-${(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string }).version}.tgz`)
+  it('from a tarball, by npm install and then by npm ci', async () => {
+    await pack()
+    await npm('install', '--engine-strict', TARBALL)
+    await npm('ci')
+    expectSmall()
     await works()
   })
 
   it('from a tarball, by pnpm, which fails where a dependency has an install script', async () => {
-    await start('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: ROOT })
-    const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string }
-    await start('npx', ['--yes', 'pnpm@12', 'add', `./groupcache-${version}.tgz`, '--store-dir', join(folder, 'store')], { cwd: folder })
+    await pack()
+    await quietly('npx', '--yes', 'pnpm@12', 'add', TARBALL, '--store-dir', join(folder, 'store'))
     await works()
+  })
+
+  it('from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
+    await pack()
+    const registry = (await start('npm', ['config', 'get', 'registry'])).stdout.trim()
+    await start('npx', ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')], { cwd: folder, env })
+    await works()
+  })
+
+  it('as a service of the newest libp2p', async () => {
+    await pack()
+    const own = ['libp2p@3', '@libp2p/gossipsub', '@libp2p/identify', '@libp2p/tcp', '@libp2p/yamux']
+    await start('npm', ['install', '--no-audit', '--no-fund', TARBALL, ...own], { cwd: folder })
+    await copyFile(join(ROOT, 'examples/libp2p-service/main.ts'), join(folder, 'main.ts'))
+    await compiles('main.ts')
+    const { stdout, stderr } = await start(process.execPath, [join(ROOT, 'node_modules/tsx/dist/cli.mjs'), 'main.ts'], { cwd: folder })
+    expect(stdout).to.include('cannot connect')
+    expect(stderr).to.not.include('GROUPCACHE_DEPENDENCY_CHANGED')
   })
 
   it('from a git address', async function () {
     if (!existsSync(join(ROOT, '.git'))) leaveOut(this, 'there is no git history here')
     const { stdout } = await start('git', ['rev-parse', 'HEAD'], { cwd: ROOT })
-    await install(`git+${pathToFileURL(ROOT).href}#${stdout.trim()}`)
+    await start('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`], { cwd: folder })
+    expectSmall()
     await works()
   })
 })

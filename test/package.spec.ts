@@ -118,13 +118,18 @@ describe('the package', function () {
       }`)).to.equal('first\nfirst\n')
   })
 
-  it('stops though timers were faked while it started', async () => {
+  it('starts, connects and stops members while timers are faked', async () => {
     expect(await runCode(`
       import { mock } from 'node:test'
-      mock.timers.enable()
+      import { createTestCluster } from 'groupcache/testing'
+      mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'setImmediate'] })
+      const cluster = await createTestCluster(5)
+      await cluster.add()
+      await cluster.stop(0)
+      await cluster.settled()
       const cache = await createGroupcache(HERE)
       mock.timers.reset()
-      await cache.stop()
+      await Promise.all([cache.stop(), cluster.stop()])
       console.log('stopped')`)).to.equal('stopped\n')
   })
 

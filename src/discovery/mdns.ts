@@ -254,7 +254,7 @@ class HostSource implements DiscoverySource {
   }
 }
 
-/** The addresses in an answer for `tag`. Looks at the first MAX_ADDRESSES texts only, because finding that a text is no address takes time. */
+/** The addresses in an answer for `tag`. Looks at the first MAX_ADDRESSES texts only, because finding that a text is no address takes time. @internal */
 export function addressesIn ({ answers }: Pick<Packet, 'answers'>, tag: string, read = parse): Multiaddr[] {
   if (!answers.some(answer => answer.type === 'PTR' && answer.name === tag)) return []
   const texts = answers.flatMap(answer => answer.type === 'TXT' && answer.name.endsWith(tag) ? answer.data : [])

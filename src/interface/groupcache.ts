@@ -1,10 +1,12 @@
 // The public types of a node. Numbers are milliseconds or bytes.
 
+/* eslint-disable @typescript-eslint/ban-ts-comment -- only this form is copied into the declarations */
+/** @ts-ignore -- an optional peer dependency, present wherever an application has a libp2p node of its own */
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { ComponentLogger, Libp2p, Libp2pEvents, Logger, Metrics, PeerId, PeerStore, PrivateKey, TypedEventTarget, Upgrader } from '@libp2p/interface'
+/** @ts-ignore -- an optional peer dependency, present wherever an application has a libp2p node of its own */
 import type { AddressManager, ConnectionManager, Registrar } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { Libp2pOptions } from 'libp2p'
 import type {
   Duration, Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Size, Member
 } from './group.js'
@@ -193,7 +195,8 @@ export interface GroupcacheOptions extends GroupcacheInit {
   /** @default a fresh Ed25519 key */
   privateKey?: PrivateKey | undefined
   /** Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears the application's own metrics unless it is told not to, or `openTelemetryMetrics()`. @default none */
-  metrics?: NonNullable<Libp2pOptions['metrics']> | undefined
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- each implementation names the components it needs
+  metrics?: ((components: any) => Metrics) | undefined
   /**
    * Only nodes with the same secret can connect. At least 8 bytes; a string counts as its UTF-8. Best
    * are 32 random bytes: whoever can reach the port can test guesses at leisure. Of a list, the first

@@ -15,6 +15,7 @@ import { limitHandshake } from '../libp2p/early-limits.js'
 import type { FolderKey } from '../folder/sealed-file.js'
 import type { Secret } from '../interface/groupcache.js'
 import type { ConnectionEncrypter, ConnectionGater, MessageStream, PeerId, SecureConnectionOptions, SecuredConnection, Logger, MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import type { ComponentLogger, Metrics, PrivateKey } from '@libp2p/interface'
 import type { NoiseComponents, NoiseInit } from '@libp2p/noise'
 import type { Clock } from '../clock.js'
 
@@ -30,7 +31,13 @@ export interface ClusterSecurityInit {
 /** Spread this into the options of one libp2p node. */
 export interface ClusterSecurity {
   /** Only Noise: one encrypter for each secret, the first preferred. */
-  connectionEncrypters: Array<(components: NoiseComponents) => ConnectionEncrypter>
+  connectionEncrypters: Array<(components: {
+    peerId: PeerId
+    privateKey: PrivateKey
+    logger: ComponentLogger
+    upgrader: Upgrader
+    metrics?: Metrics
+  }) => ConnectionEncrypter>
   /** Admits the peers that `allow` lists. */
   connectionGater: ConnectionGater
 }
@@ -92,7 +99,7 @@ function idOf (peer: unknown): string {
   return id.toString()
 }
 
-/** A Noise handshake that succeeds only between two holders of one secret. Multistream agrees on the secret, by its public id; the prologue proves that both have it. */
+/** A Noise handshake that succeeds only between two holders of one secret. Multistream agrees on the secret, by its public id; the prologue proves that both have it. @internal */
 export class KeyedNoise implements ConnectionEncrypter {
   readonly [Symbol.toStringTag] = 'groupcache/noise'
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']

@@ -114,7 +114,7 @@ function limitedBody ({ maxBodyBytes }: SideDoorSettings): MiddlewareHandler<Doo
   }
 }
 
-/** A side door without its server. */
+/** A side door without its server. @internal */
 export interface DoorApp {
   groups: ReadonlyMap<string, Group<Uint8Array>>
   fetch: Hono<DoorEnv>['fetch']
@@ -127,6 +127,7 @@ export interface DoorApp {
  *
  * @param ask - how origins are asked
  * @throws DuplicateGroupError when the member has a group of one of the names
+ * @internal
  */
 export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askOrigin): DoorApp {
   // checks all names before creating any group, because a group cannot be dropped again

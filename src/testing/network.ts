@@ -10,12 +10,7 @@ import type { ComponentLogger, Connection, CreateListenerOptions, DialTransportO
 import type { SendResult } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
-
-/**
- * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections
- * and refuses dials, so that both sides know at once. 'silent': like a pulled cable, it delivers nothing and reports nothing.
- */
-export type PartitionKind = 'refused' | 'silent'
+import type { PartitionKind } from './partition-kind.js'
 
 export class MemoryNetwork {
   readonly #hosts = new Map<string, MemoryHost>()

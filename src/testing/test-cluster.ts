@@ -14,7 +14,8 @@ import { steadyTime } from './steady-time.js'
 import type { Duration, Group, GroupOptions, SignalOptions } from '../interface/group.js'
 import type { Discovery, StandaloneGroupcache, GroupcacheOptions, MembershipInit } from '../interface/groupcache.js'
 import type { StandaloneService } from '../standalone-node.js'
-import type { MemoryHost, PartitionKind } from './network.js'
+import type { MemoryHost } from './network.js'
+import type { PartitionKind } from './partition-kind.js'
 
 /** Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and where they look for each other. */
 export interface TestMemberOptions extends Pick<GroupcacheOptions, 'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'> {
@@ -347,6 +348,7 @@ export async function createTestCluster (n: number, options?: TestClusterOptions
 /** Milliseconds after which a member that did not answer is dialled again. */
 const DIAL_PAUSE = 50
 
+/** @internal */
 export interface TestNodeInit {
   index: number
   side: number
@@ -357,7 +359,7 @@ export interface TestNodeInit {
   names: ReadonlyArray<string | undefined>
 }
 
-/** One member of a test cluster: its cache, its place in the network, and how it ended. */
+/** One member of a test cluster: its cache, its place in the network, and how it ended. @internal */
 export class TestNode {
   readonly cache: StandaloneService
   readonly host: MemoryHost
