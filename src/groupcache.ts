@@ -500,8 +500,6 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#lookForKeepers()
   }
 
-  protected renewGossip (): void { this.#cluster.renewGossip() }
-
   /** In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get would load a value that the cluster already has. */
   async metKeepers (): Promise<void> {
     while (this.#onlyAsks && !this.#life.isStopped && !this.#search.isOver && !this.#cluster.view.hasKeepers) await pause(systemClock, KEEPERS_LOOK)

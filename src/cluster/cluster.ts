@@ -274,12 +274,6 @@ export class Cluster {
     return true
   }
 
-  /** Call this when the node has got another gossipsub. */
-  renewGossip (): void {
-    this.#news?.moveTo(this.#init.components.pubsub)
-    this.#links?.renewAll()
-  }
-
   /** See {@link handOver}. Runs at most once after each join. */
   async handOver (limits: HandOverLimits): Promise<void> {
     if (!this.peers.isOpen || this.#gossip === undefined) return

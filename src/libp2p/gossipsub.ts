@@ -64,11 +64,6 @@ export class GossipLinks {
     this.#timers.clear()
   }
 
-  /** Announces all connections to a gossipsub that began after them. */
-  renewAll (): void {
-    for (const { remotePeer } of this.#init.components.connectionManager.getConnections()) void this.#renew(remotePeer)
-  }
-
   readonly #onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => {
     if (this.#connectionTo(remotePeer) !== undefined) this.#timers.after(SETTLED_AFTER, () => { void this.#renew(remotePeer) })
   }

@@ -26,8 +26,7 @@ export interface NewsTopicInit {
 }
 
 export class NewsTopic {
-  #init: NewsTopicInit
-  #isStarted = false
+  readonly #init: NewsTopicInit
 
   constructor (init: NewsTopicInit) {
     this.#init = init
@@ -36,21 +35,11 @@ export class NewsTopic {
   start (): void {
     this.#init.pubsub.addEventListener('gossipsub:message', this.#onMessage)
     this.#init.pubsub.subscribe(this.#init.topic)
-    this.#isStarted = true
   }
 
   stop (): void {
-    this.#isStarted = false
     this.#init.pubsub.removeEventListener('gossipsub:message', this.#onMessage)
     this.#init.pubsub.unsubscribe(this.#init.topic)
-  }
-
-  /** Goes on with another gossipsub. */
-  moveTo (pubsub: GossipSub): void {
-    const wasStarted = this.#isStarted
-    if (wasStarted) this.stop()
-    this.#init = { ...this.#init, pubsub }
-    if (wasStarted) this.start()
   }
 
   /** Best effort: tables are exchanged as well. */
