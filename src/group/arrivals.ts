@@ -3,11 +3,13 @@
 
 import { rightAfter } from '../clock.js'
 import { FEW_KEYS, MAX_ASKED_UNITS } from '../constants.js'
+import { Cancellation } from '../flight/abort-signal.js'
+import { FIRST_MOVED } from '../wire/ask.js'
 import type { Content } from '../cache/group-memory.js'
 import type { FormerOwners } from './former-owners.js'
 
 export interface ArrivalsInit {
-  former: Pick<FormerOwners, 'of' | 'fetchMany' | 'whenKnown'>
+  former: Pick<FormerOwners, 'of' | 'fetch' | 'fetchMany' | 'whenKnown'>
   /** Whether this member owns a key and has no value of it. */
   isWanted: (key: string) => boolean
   store: (key: string, content: Content) => void
@@ -49,6 +51,21 @@ export class Arrivals {
       questions.add(question)
     }
     return questions.size === 0 ? undefined : Promise.all(Array.from(questions, ({ answered }) => answered))
+  }
+
+  /** Fetches the values of keys that a member offers: together, and then singly those that fit into no such answer. */
+  async adopt (keys: readonly string[], from: string): Promise<void> {
+    const { former, isWanted, store } = this.#init
+    await this.expect(keys, from)
+    const question: Question = new Question(async () => {
+      await Promise.all(keys.filter(isWanted).map(async key => {
+        const value = await former.fetch(key, FIRST_MOVED, new Cancellation())
+        if (value !== undefined && question.mayKeep(key, value.tags) && isWanted(key)) store(key, value)
+      }))
+    })
+    for (const key of keys) question.add(key)
+    this.#pending.add(question)
+    await question.answered.finally(() => this.#pending.delete(question))
   }
 
   #questionTo (owner: string, key: string): Question {

@@ -60,32 +60,9 @@ const QUIET_ROUNDS = 2
  */
 const MOST_GATHERING = 5
 const MOST_ROUNDS = 50
-export const LONGEST_GATHERING = 150
+const LONGEST_GATHERING = 150
 /** Milliseconds that gathered keys wait for keys of the same moment that are first sought at a former owner. A healthy member answers in a few ms, on a busy machine in some hundred. */
 const MOST_EXPECTING = TAKE_OVER_TIMEOUT
-
-/** Tracks the keys that are being sought at former owners in one moment. Most of them need a load here as soon as the answer comes. */
-class Expected {
-  /** Counts the keys asked for so far. */
-  asked = 0
-  #left = 0
-  #onNone: (() => void) | undefined
-
-  async add<T> (asking: Promise<T>): Promise<T> {
-    this.asked++
-    this.#left++
-    try {
-      return await asking
-    } finally {
-      if (--this.#left === 0) this.#onNone?.()
-    }
-  }
-
-  /** Resolves when all requests have been answered, or after `ms`. */
-  answered (clock: Clock, ms: number): Promise<void> {
-    return this.#left === 0 ? Promise.resolve() : within(clock, ms, new Promise<void>(resolve => { this.#onNone = resolve }), () => {})
-  }
-}
 
 /** Keys that are wanted at about the same time, and go into one call of the loader. */
 interface Gathering<V> {
@@ -126,8 +103,8 @@ export class LocalLoader<V> {
   #gathering: Gathering<V> | undefined
   #gatherings = 0
   readonly #probes = { left: FIRST_PROBES }
-  /** The keys that are being sought at former owners, and that the next gathering waits for. */
-  #expected = new Expected()
+  /** The running requests to former owners. */
+  readonly #expected = new Set<Promise<unknown>>()
 
   constructor (init: LocalLoaderInit<V>) {
     this.#init = init
@@ -149,7 +126,8 @@ export class LocalLoader<V> {
 
   /** Passes on the result of `work`, a request to a former owner. Gatherings wait for it, because its key is loaded next if it brings no value. */
   expect<T> (work: Promise<T>): Promise<T> {
-    return this.#expected.add(work)
+    this.#expected.add(work)
+    return work.finally(() => this.#expected.delete(work))
   }
 
   /** @param previous - see {@link run} @returns undefined, without a promise, in a group without a loader @throws LoadError | CodecError | ValueTooLargeError | OverloadedError */
@@ -241,11 +219,9 @@ export class LocalLoader<V> {
   async #gathered ({ wanted }: Gathering<V>): Promise<void> {
     const [begin, gets] = [this.#init.clock.now(), this.#init.gets()]
     await untilNextRound(this.#init.clock)
-    await this.#quiet(() => wanted.size + this.#expected.asked, begin, gets)
-    const expected = this.#expected
-    if (expected.asked === 0) return
-    this.#expected = new Expected()
-    await expected.answered(this.#init.clock, MOST_EXPECTING)
+    await this.#quiet(() => wanted.size + this.#expected.size, begin, gets)
+    if (this.#expected.size === 0) return
+    await within(this.#init.clock, MOST_EXPECTING, Promise.allSettled(this.#expected), () => {})
     await this.#quiet(() => wanted.size)
   }
 

@@ -3,11 +3,10 @@
 import { Arrivals } from './arrivals.js'
 import { Entry } from '../cache/entry.js'
 import { within } from '../clock.js'
-import { MAX_REMEMBERED_FAILURES, MAX_STANDSTILL, TAKE_OVER_TIMEOUT } from '../constants.js'
+import { MAX_STANDSTILL } from '../constants.js'
 import { isLoadFailure, LoadError, OverloadedError } from '../errors.js'
 import { Flights } from '../flight/flights.js'
 import { FIRST_MOVED } from '../wire/ask.js'
-import { putLast } from '../limits.js'
 import { OtherLoaders, oldAt } from './other-loaders.js'
 import { secondHere } from './second-copies.js'
 import { Source } from './source.js'
@@ -32,8 +31,7 @@ export interface OwnLoadsInit<V> {
   encoder: Encoder<V>
   loader: LocalLoader<V>
   former: FormerOwners
-  /** Milliseconds for which a failed load is remembered. */
-  errorTtl: number
+  settings: { readonly errorTtl: number }
   /** See {@link SourceInit.onOld}. */
   onOld: (old: OldAnswers | undefined) => void
   peers: Peers
@@ -46,8 +44,6 @@ export interface OwnLoadsInit<V> {
  * takes only a moment, unless this member is busy. Without that answer the value is not kept, and the next get loads again.
  */
 const TOUCH_TIMEOUT = 1_000
-/** Milliseconds that an adoption waits. Former owners have answered by then. */
-const ADOPTION_TIMEOUT = 1.5 * TAKE_OVER_TIMEOUT
 /** The result of a get that finds no value in a group without a loader. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- it has no value of any type
 export const NOTHING = new Entry<any>(new Uint8Array())
@@ -65,17 +61,12 @@ interface Try {
   readonly isKnown?: boolean
 }
 
-const NOT_LOADED = new Error('there is nothing to take over')
-
 export class OwnLoads<V> {
   readonly flights: Flights<Entry<V>>
   readonly arrivals: Arrivals
-  /** Keys that are being taken over. */
-  readonly #adoptions = new Map<string, { readonly flight: Flight<Entry<V>>, readonly over: Promise<void> }>()
   /** Counts the values that came from former owners or second copies instead of the loader. */
   takenOver = 0
   readonly #init: OwnLoadsInit<V>
-  #failures: Failures
   readonly #source: Source
   /** Loads that this member runs for owners that have no loader. No request joins them. */
   readonly forOthers: Flights<Loaded>
@@ -83,11 +74,10 @@ export class OwnLoads<V> {
 
   constructor (init: OwnLoadsInit<V>) {
     this.#init = init
-    this.#source = new Source({ clock: init.clock, load: key => this.#renew(key), onOld: init.onOld })
+    this.#source = new Source({ ...init, load: key => this.#renew(key) })
     this.flights = new Flights(init.clock)
     this.forOthers = new Flights(init.clock)
     this.#others = new OtherLoaders(init)
-    this.#failures = new Failures(init.clock, init.errorTtl)
     this.arrivals = new Arrivals({
       former: init.former,
       isWanted: key => init.peers.isOwner(key) && !this.#isHere(key),
@@ -109,9 +99,8 @@ export class OwnLoads<V> {
   }
 
   /** Call this when the loader was replaced: the previous loader's pending results and failures no longer count. */
-  reconfigure (errorTtl: number): void {
+  reconfigure (): void {
     this.flights.detachAll()
-    this.#failures = new Failures(this.#init.clock, errorTtl)
     this.#source.stop()
   }
 
@@ -124,7 +113,7 @@ export class OwnLoads<V> {
 
   /** For tests: makes the remembered failures `ms` older. */
   age (ms: number): void {
-    this.#failures.age(ms)
+    this.#source.age(ms)
   }
 
   /** Loads a key: into the main cache if this member owns it, else as a stand-in. @param caller - stops waiting when it is aborted @param why - the reason for the load, as far as the caller knows it */
@@ -166,8 +155,7 @@ export class OwnLoads<V> {
 
   /** Reloads a value in the background, while the old value is served. */
   refresh (key: string): void {
-    const { clock } = this.#init
-    if (!this.canLoad || this.flights.get(key) !== undefined || this.#failures.get(key, clock.now()) !== undefined) return
+    if (!this.canLoad || this.flights.get(key) !== undefined) return
     if (this.#source.refusal(key, { isKnown: true, hasOld: true }) === undefined) this.#renew(key)
   }
 
@@ -197,10 +185,8 @@ export class OwnLoads<V> {
   /** Forgets the failures of removed keys: a failure says nothing about a load after the removal. */
   forgetFailures (removal: Removal): void {
     // a failed load has no tags, so the removal of a tag clears all failures
-    for (const failures of [this.#failures, this.#source]) {
-      if (removal.kind !== 'keys') failures.clear()
-      else for (const key of removal.keys) failures.forget(key)
-    }
+    if (removal.kind !== 'keys') this.#source.clear()
+    else for (const key of removal.keys) this.#source.forget(key)
   }
 
   #isHere (key: string): boolean {
@@ -220,37 +206,18 @@ export class OwnLoads<V> {
     return true
   }
 
-  /** Takes over keys that this node owns and a former owner offers. @returns for each key, whether this node then has its value */
+  /** Fetches values that a former owner has offered. @returns for each key, whether this node then has its value */
   async adoptMany (keys: readonly string[], from: string): Promise<boolean[]> {
-    await this.arrivals.expect(keys, from)
-    return Promise.all(keys.map(async key => this.#isHere(key) || await this.adopt(key, from)))
-  }
-
-  /** Takes over a key that this node owns, if a former owner still has its value. @returns whether this node then has the value */
-  async adopt (key: string, from: string): Promise<boolean> {
-    if (!this.#init.peers.isOwner(key)) return false
-    if (this.#isHere(key)) return true
-    // several members may offer the key at once. They share one adoption, so that each further waiter of the flight is a real get
-    const adoption = this.#adoptions.get(key)?.over ?? this.#adopt(key, from)
-    await adoption
-    return this.#isHere(key)
-  }
-
-  #adopt (key: string, from: string): Promise<void> {
-    const flight = this.flights.get(key) ?? this.flights.start(key, flight => this.#run(key, flight, from))
-    // if there is nothing to take over, a get that has joined loads the key. That may take long, and the other keys of the offer must not wait for it
-    const over = flight.wait({ timeout: ADOPTION_TIMEOUT }).then(() => {}, () => {}).finally(() => { this.#adoptions.delete(key) })
-    this.#adoptions.set(key, { flight, over })
-    return over
+    await this.arrivals.adopt(keys, from)
+    return keys.map(key => this.#isHere(key))
   }
 
   #flightFor (key: string, why: Try): Flight<Entry<V>> {
     const { peers, clock } = this.#init
-    return joinable(this.flights, key, peers, clock) ?? this.flights.start(key, flight => this.#run(key, flight, undefined, why))
+    return joinable(this.flights, key, peers, clock) ?? this.flights.start(key, flight => this.#run(key, flight, why))
   }
 
-  /** @param offeredBy - the member that offers the value, when no get waits for it yet. If that member has no value after all, the key is loaded only if a get waits by then */
-  async #run (key: string, flight: Flight<Entry<V>>, offeredBy?: string, why: Try = {}): Promise<Entry<V>> {
+  async #run (key: string, flight: Flight<Entry<V>>, why: Try): Promise<Entry<V>> {
     const { cache, loader, former, peers, clock } = this.#init
     // this member may be asking the others right now whether the second copies of a member that has gone are safe
     if (cache.secondItems > 0 && clock.now() >= peers.standing.until) await peers.regain()
@@ -270,7 +237,7 @@ export class OwnLoads<V> {
       return second
     }
     // 1. the others are asked whether a second copy counts; 2. its owner is given up, one of many on a machine; 3. the copy is this member's own now, or waits for the next owner
-    if (here instanceof Promise && peers.owner(key) !== owner) return this.#run(key, flight, offeredBy, why)
+    if (here instanceof Promise && peers.owner(key) !== owner) return this.#run(key, flight, why)
     // ask for the lease now, so that the answer comes while the load runs
     const footing = isStandIn ? this.#footing(owner) : undefined
     try {
@@ -280,14 +247,8 @@ export class OwnLoads<V> {
         if (copy !== undefined) return copy.apart()
       }
       // also waits where nobody is asked: the loader must not run before the flight's first caller has joined it
-      const moved = await (owner === peers.self && !former.mayHold ? undefined : this.#seek(key, flight, isStandIn, offeredBy))
+      const moved = await (owner === peers.self && !former.mayHold ? undefined : this.#seek(key, flight, isStandIn))
       if (moved instanceof Entry) return moved
-      // the adoption counts as one waiter, unless it has timed out; after a removal there may be another flight, with an adoption of its own
-      if (moved === undefined && offeredBy !== undefined && flight.waiters === Number(this.#adoptions.get(key)?.flight === flight)) {
-        // abort in this tick, so that no get joins the flight any more
-        flight.abort(NOT_LOADED)
-        throw NOT_LOADED
-      }
       const content = moved ?? (loader.isThere ? await this.unlessFailed(key, flight, () => loader.load(key, flight), why) : await this.#loadElsewhere(key, flight, why.asker))
       if (content === undefined) return NOTHING
       if (peers.isOwner(key)) return this.#storeOwned(key, content, flight.mayKeep(content.tags))
@@ -318,8 +279,7 @@ export class OwnLoads<V> {
 
   /** Runs `work`, unless the key failed a moment ago, or the source has failed so often that this key must wait for a later try; see source.ts. */
   async unlessFailed<T> (key: string, flight: { readonly isUntouched: boolean }, work: () => T | Promise<T>, why: Try = {}): Promise<T> {
-    const failure = this.#failures.get(key, this.#init.clock.now()) ??
-      (why.isGranted === true ? undefined : this.#source.refusal(key, this.#attempt(key, why)))
+    const failure = why.isGranted === true ? undefined : this.#source.refusal(key, this.#attempt(key, why))
     if (failure !== undefined) {
       const isOfOtherKey = failure instanceof LoadError && failure.key !== key
       throw isOfOtherKey ? new LoadError({ group: this.#init.name, key, cause: failure.cause }) : failure
@@ -329,10 +289,7 @@ export class OwnLoads<V> {
       this.#source.succeeded(key)
       return loaded
     } catch (err) {
-      if (isLoadFailure(err) && flight.isUntouched) {
-        this.#failures.remember(key, err)
-        if (err instanceof LoadError) this.#source.failed(key, err, this.#attempt(key, why))
-      }
+      if (isLoadFailure(err) && flight.isUntouched) this.#source.failed(key, err, this.#attempt(key, why))
       throw err
     }
   }
@@ -345,14 +302,14 @@ export class OwnLoads<V> {
   }
 
   /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. @returns an entry if the value came with others, and is stored already */
-  async #seek (key: string, flight: Flight<Entry<V>>, isStandIn: boolean, offeredBy?: string): Promise<Entry<V> | Loaded | undefined> {
+  async #seek (key: string, flight: Flight<Entry<V>>, isStandIn: boolean): Promise<Entry<V> | Loaded | undefined> {
     const { cache, clock, former, loader, peers } = this.#init
-    const arriving = isStandIn || offeredBy !== undefined ? undefined : this.arrivals.expect([key])
+    const arriving = isStandIn ? undefined : this.arrivals.expect([key])
     const questions = arriving === undefined ? [] : await loader.expect(arriving)
     flight.throwIfAborted()
     const arrived = questions.length === 0 ? undefined : cache.owned(key, clock.now())
     if (arrived !== undefined || questions[0]?.nowhere.has(key) === true) return arrived?.apart()
-    const fetching = peers.isOwner(key) ? former.fetch(key, FIRST_MOVED, flight, offeredBy) : former.fetchSecond(key, flight)
+    const fetching = peers.isOwner(key) ? former.fetch(key, FIRST_MOVED, flight) : former.fetchSecond(key, flight)
     if (fetching === undefined) return undefined
     const moved = await loader.expect(fetching)
     flight.throwIfAborted()
@@ -388,64 +345,4 @@ export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers
   if (clock.now() <= momentLater || peers.isTold(key, momentLater)) return flight
   flights.detach(key)
   return undefined
-}
-
-// Remembers failed loads for a moment, so that an origin that is down is not asked for every get. Each failure holds on to
-// some 8 KiB: the stack of an error keeps its frames' objects alive until somebody reads it. So the group's next load, of any
-// key, drops the failures that have expired.
-
-interface RememberedFailure {
-  error: Error
-  until: number
-}
-
-export class Failures {
-  readonly #clock: Clock
-  /** Milliseconds. */
-  readonly #ttl: number
-  /** Ordered by age, so the first failure expires first. */
-  readonly #failures = new Map<string, RememberedFailure>()
-
-  /** @param ttl - milliseconds for which a failure is remembered; 0 = none is */
-  constructor (clock: Clock, ttl: number) {
-    this.#clock = clock
-    this.#ttl = ttl
-  }
-
-  /** How many failures are held; some may have expired since the last load. */
-  get size (): number {
-    return this.#failures.size
-  }
-
-  remember (key: string, error: Error): void {
-    if (this.#ttl === 0) return
-    const now = this.#clock.now()
-    this.#dropOver(now)
-    putLast(this.#failures, key, { error, until: now + this.#ttl }, MAX_REMEMBERED_FAILURES)
-  }
-
-  get (key: string, now: number): Error | undefined {
-    if (this.#failures.size === 0) return undefined
-    this.#dropOver(now)
-    return this.#failures.get(key)?.error
-  }
-
-  age (ms: number): void {
-    for (const failure of this.#failures.values()) failure.until -= ms
-  }
-
-  forget (key: string): void {
-    this.#failures.delete(key)
-  }
-
-  clear (): void {
-    this.#failures.clear()
-  }
-
-  #dropOver (now: number): void {
-    for (const [key, { until }] of this.#failures) {
-      if (now < until) return
-      this.#failures.delete(key)
-    }
-  }
 }

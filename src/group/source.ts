@@ -1,13 +1,13 @@
 // Decides when a failing source is tried again: less often than callers ask, and soon after it recovers.
 //
-// - A key that keeps failing is retried with exponential back-off.
+// - A key that keeps failing is retried with exponential back-off, and never before `errorTtl` has passed.
 // - When several keys of one kind fail in a row, the circuit breaker of that kind opens, and lets only an occasional
 //   probe through. Kinds do not affect each other, so requests for missing rows never delay the renewal of others.
 //   A key without an old value always gets its first try.
 // - Any success closes all breakers. Refused keys are retried in the background.
 
 import { MAX_REMEMBERED_FAILURES } from '../constants.js'
-import { isAnswer } from '../errors.js'
+import { LoadError, isAnswer } from '../errors.js'
 import { putLast } from '../limits.js'
 import type { Clock, Timer } from '../clock.js'
 
@@ -38,6 +38,7 @@ export interface OldAnswers {
 
 export interface SourceInit {
   clock: Clock
+  settings: { readonly errorTtl: number }
   /** Loads a key for which nobody waits. @returns whether a load has begun */
   load: (key: string) => boolean
   /** Called when the group begins to answer with old values because loading fails, and with undefined at the end. */
@@ -63,6 +64,7 @@ export interface Attempt {
 type Kind = 'known' | 'retried' | 'new' | 'failing' | 'failover'
 
 interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: number }
+/** `count` is 0 if the error says nothing about the source, and is kept only for `errorTtl`. */
 interface FailedKey { count: number, error: Error, since: number, retryAt: number, hasOld: boolean }
 
 export class Source {
@@ -82,6 +84,11 @@ export class Source {
   /** Returns the error with which to refuse a load now; undefined = the caller may load the key. */
   refusal (key: string, { isKnown, hasOld, earlier }: Attempt): Error | undefined {
     const now = this.#init.clock.now()
+    // the stack of each error keeps some 8 KiB alive, so drop those that have expired
+    for (const oldest of this.#failures.keys()) {
+      if (this.#failureOf(oldest, now) !== undefined) break
+      this.#failures.delete(oldest)
+    }
     const failure = this.#failureOf(key, now)
     if (earlier !== undefined) this.#count('failover', key, earlier, now + OPEN_AFTER_OWNERS)
     else if (failure === undefined && !hasOld) return undefined
@@ -95,24 +102,22 @@ export class Source {
       putLast(this.#refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
       this.#timer ??= this.#init.clock.setTimeout(this.#retry, RETRY_INTERVAL)
     }
-    return earlier ?? failure?.error ?? breaker?.error
+    return failure?.error ?? earlier ?? breaker?.error
   }
 
   failed (key: string, error: Error, { isKnown, hasOld }: Attempt): void {
-    // the source is up, and says that it has no such value
-    if (isAnswer(error)) {
-      this.succeeded(key)
-      return
-    }
-    const now = this.#init.clock.now()
+    const { clock, settings: { errorTtl } } = this.#init
+    const now = clock.now()
     const before = this.#failureOf(key, now)
     const kind = kindOf(isKnown, before)
-    this.#count(kind, key, error, now + OPEN_AFTER)
-    this.#count('failover', key, error, now + OPEN_AFTER)
-    const count = (before?.count ?? 0) + 1
+    // after a 404, or a value that cannot be encoded, the source is known to be up
+    const count = error instanceof LoadError && !isAnswer(error) ? (before?.count ?? 0) + 1 : 0
+    if (count === 0) this.succeeded(key)
+    else for (const each of [kind, 'failover'] as const) this.#count(each, key, error, now + OPEN_AFTER)
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
-    putLast(this.#failures, key, { count, error, since, retryAt: now + backoff, hasOld }, MAX_REMEMBERED_FAILURES)
+    const retryAt = now + Math.max(backoff, errorTtl)
+    putLast(this.#failures, key, { count, error, since, retryAt, hasOld }, MAX_REMEMBERED_FAILURES)
     if (hasOld && !this.#isOld && (count > 1 || this.#openBreaker(kind, now) !== undefined)) {
       this.#isOld = true
       this.#init.onOld({ since: Date.now() - (now - since), reason: error })
@@ -141,6 +146,11 @@ export class Source {
     this.#refused.clear()
   }
 
+  /** For tests: makes the failures `ms` older. */
+  age (ms: number): void {
+    for (const failure of this.#failures.values()) failure.retryAt -= ms
+  }
+
   /** Call this when the group closes or gets another loader. */
   stop (): void {
     this.clear()
@@ -157,7 +167,7 @@ export class Source {
 
   #failureOf (key: string, now: number): FailedKey | undefined {
     const failure = this.#failures.get(key)
-    return failure !== undefined && now - failure.retryAt < MEMORY ? failure : undefined
+    return failure !== undefined && now < failure.retryAt + (failure.count > 0 ? MEMORY : 0) ? failure : undefined
   }
 
   #count (kind: Kind, key: string, error: Error, opensAt: number): void {
