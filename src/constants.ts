@@ -56,6 +56,11 @@ export const OVERLOADED_WAIT = 500
 export const MAX_WAITING_GETS = 65_536
 /** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
 export const TTL_JITTER = 0.1
+/**
+ * The ttl of a value whose writer gave none, and did not know the group's. The first member that knows it applies it.
+ * Until then the value does not expire. Adding or subtracting a time leaves this number unchanged.
+ */
+export const UNSET_TTL = Number.MAX_VALUE
 /** Failed loads that a group remembers. */
 export const MAX_REMEMBERED_FAILURES = 4_096
 /** Tags of one value. They travel with an 8-bit count, and each with an 8-bit length. */

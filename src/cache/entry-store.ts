@@ -12,7 +12,7 @@ import { Widener, wider } from '../tables/columns.js'
 import { KeyIndex, UseOrder } from '../tables/slots.js'
 import { NOWHERE, PackedKeys } from './arena.js'
 import { hash32 } from '../ring/hash-ring.js'
-import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
+import { MAX_BATCH_KEYS, MAX_BATCH_UNITS, UNSET_TTL } from '../constants.js'
 import { Departed, MOST_USES } from './departed.js'
 import { Demand, Entry, POPULAR_FROM, demandAfter } from './entry.js'
 import { Estate } from './estate.js'
@@ -458,6 +458,16 @@ export class EntryStore<V> implements Home {
       freshUntil[slot] = freshUntil[slot] as number - ms
       since[slot] = since[slot] as number - ms
       // the shared Entry still has the old freshUntil
+      this.#cool(slot)
+    }
+  }
+
+  /** Makes the entries with {@link UNSET_TTL} expire `ttl` milliseconds after they were made. */
+  applyTtl (ttl: number): void {
+    const { freshUntil, since } = this.#slots
+    for (const slot of this.#slots.byUse()) {
+      if (freshUntil[slot] !== UNSET_TTL) continue
+      freshUntil[slot] = since[slot] as number + ttl
       this.#cool(slot)
     }
   }

@@ -8,7 +8,7 @@
 //   stand-ins     loaded because the owner could not be asked, for a few seconds
 //   main          this member's own, and those it owned until the ring changed     evicted last
 
-import { MAX_STAND_INS, STAND_IN_TTL } from '../constants.js'
+import { MAX_STAND_INS, STAND_IN_TTL, UNSET_TTL } from '../constants.js'
 import { Arena } from './arena.js'
 import { EntryStore, ownBytes } from './entry-store.js'
 import { Entry, decodedForOne, entryCost, shareable } from './entry.js'
@@ -25,6 +25,8 @@ export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   clock: Clock
   /** true = each reader gets its own decoded value; 'top' = its own top level of a shared value; 'light top' = as 'top', but only if that copy is cheap. */
   clone?: Clone
+  /** Applies to values that come with {@link UNSET_TTL}. @default Infinity */
+  ttl?: number
   /** Main + hot. */
   maxBytes: number
   /** The limit for all groups together; absent = there is none. */
@@ -75,6 +77,9 @@ export class GroupMemory<V> implements Tenant {
   readonly #clock: Clock
   #maxBytes = 0
   #allBytes = 0
+  #ttl = Infinity
+  /** Main may have values with {@link UNSET_TTL}. */
+  #hasUnset = false
   #hotTtl = 0
   #mostHot = 0
   #codec: Codec<V>
@@ -153,7 +158,8 @@ export class GroupMemory<V> implements Tenant {
 
   /** Applies new settings. This member's own values stay; hot copies are dropped. */
   configure (init: Omit<GroupMemoryInit<V>, 'clock' | 'node' | 'onOwned' | 'onDropped'>): void {
-    const { maxBytes, hot, codec, clone = false, copies = 1 } = init
+    const { maxBytes, hot, codec, clone = false, copies = 1, ttl = Infinity } = init
+    this.#ttl = ttl
     if (this.#keepsSeconds && copies === 1) this.#seconds.clear()
     this.#keepsSeconds = copies === 2
     this.#maxBytes = maxBytes
@@ -385,7 +391,9 @@ export class GroupMemory<V> implements Tenant {
   /** How old the value of a key is, and for how long it is fresh, where this member owns it. */
   ageOfOwned (key: string, now: number): { age: number, ttl: number } | undefined {
     const entry = this.#main.get(key)
-    return entry === undefined || entry.lease !== undefined ? undefined : { age: Math.max(0, now - (this.#main.sinceOf(key) as number)), ttl: entry.ttl(now) }
+    if (entry === undefined || entry.lease !== undefined) return undefined
+    const age = Math.max(0, now - (this.#main.sinceOf(key) as number))
+    return { age, ttl: entry.freshUntil === UNSET_TTL ? Infinity : entry.ttl(now) }
   }
 
   /** What this member has of a key: a fresh value of its own, an old one that may still be served, or a copy. */
@@ -411,7 +419,8 @@ export class GroupMemory<V> implements Tenant {
 
   storeOwned (key: string, content: Content, { keep }: Keep): Entry<V> {
     const now = this.#clock.now()
-    const freshUntil = now + content.ttl
+    const freshUntil = now + this.#ttlOf(content)
+    this.#hasUnset ||= freshUntil === UNSET_TTL
     // demand belongs to the key, so the new value inherits it
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, undefined, this.#main.demandOf(key))
     if (!keep) return entry
@@ -438,11 +447,22 @@ export class GroupMemory<V> implements Tenant {
     if (store === undefined && content.ttl === Infinity) return new Entry<V>(content.bytes, content.tags, Infinity, lease)
     const now = this.#clock.now()
     if (store === undefined || content.ttl <= 0 || lease?.isRunning(now) === false) return new Entry<V>(content.bytes, content.tags, now + content.ttl, lease)
-    const freshUntil = now + Math.min(maxTtl, content.ttl)
+    const freshUntil = now + Math.min(maxTtl, this.#ttlOf(content))
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, lease)
     lease?.need(freshUntil)
     this.#store(store, key, entry)
     return entry
+  }
+
+  #ttlOf ({ ttl, age = 0 }: Content): number {
+    return ttl === UNSET_TTL && this.#ttl !== Infinity ? this.#ttl - age : ttl
+  }
+
+  /** Gives the group's ttl to the values that were stored before this member knew it. */
+  applyTtl (ttl: number): void {
+    if (!this.#hasUnset || ttl >= UNSET_TTL) return
+    this.#hasUnset = false
+    this.#main.applyTtl(ttl)
   }
 
   // ---- values for other members ----

@@ -192,7 +192,7 @@ export class KeptValues {
     // a ttl goes on while the file is written, while nobody runs, and while the file is read
     const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
     // where no clock tells the age of the values, this process takes only those without a ttl
-    const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_VALUE : 0
+    const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_SAFE_INTEGER : 0
     let format: string | undefined
     let isReadable: boolean | undefined
     for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {

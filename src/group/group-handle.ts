@@ -223,7 +223,7 @@ export class GroupHandle<V> implements Group<V> {
     const entry = group.inMemory(key, now)
     if (entry?.isFresh(now) === true) return group.decode(key, entry)
     this.#init.onMake?.()
-    const said = { ttl: options?.ttl === undefined ? group.loadersTtl(key) : lifetime('ttl', options.ttl), tags: options?.tags === undefined ? undefined : tagsOption('tags', options.tags) }
+    const said = { ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl), tags: options?.tags === undefined ? undefined : tagsOption('tags', options.tags) }
     if (entry !== undefined) {
       group.renew(key, load, said)
       return group.decode(key, entry)
@@ -368,7 +368,7 @@ export class GroupHandle<V> implements Group<V> {
 
   /** Takes the ttl and tags of a value that is set from the options. */
   #said (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number, tags: string[] } {
-    return { ttl: jittered(lifetimeOption('ttl', ttl, this.#group.loadersTtl(key) ?? this.#group.settings.ttl), this.#init.random), tags: tagsOption('tags', tags) }
+    return { ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#init.random), tags: tagsOption('tags', tags) }
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {

@@ -5,7 +5,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { AsyncResource } from 'node:async_hooks'
 import { isMap, isNativeError } from 'node:util/types'
 import { nextRound as inNextRound, untilNextRound, within } from '../clock.js'
-import { FEW_KEYS, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER } from '../constants.js'
+import { FEW_KEYS, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER, UNSET_TTL } from '../constants.js'
 import { LoadError, messageOf, show } from '../errors.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { outsideButTraced } from '../outside.js'
@@ -373,7 +373,7 @@ const NO_TAGS: readonly string[] = []
 
 /** Shortens a ttl a little, at random, so that keys that were loaded together are not reloaded together for ever. */
 export function jittered (ttl: number, random: () => number): number {
-  return ttl === Infinity ? ttl : ttl * (1 - TTL_JITTER * random())
+  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random())
 }
 
 function outcomeOf ({ abortedWith }: LoadRun): LoadOutcome {

@@ -13,7 +13,7 @@
 //   group, tag = length u8 · UTF-8      key = length u16 · UTF-8      tags = count u8 · tag*
 
 import { isAscii, isUtf8 } from 'node:buffer'
-import { DEFAULT_FORMAT, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../constants.js'
+import { DEFAULT_FORMAT, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { AsciiKeys } from '../tables/ascii-keys.js'
 import type { KeyList } from '../tables/ascii-keys.js'
@@ -49,6 +49,8 @@ export const LENGTH_BYTES = 4
 export const HEAD_BYTES = 5
 /** Stands for a ttl without end. */
 const NO_END = 0xffffffff
+/** Stands for {@link UNSET_TTL}. */
+const UNSET = NO_END - 2
 /** The fields before the value in the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its length. */
 const MAX_SET_HEAD_BYTES = 1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 1 + MAX_TAGS * (1 + MAX_TAG_BYTES)
 /** Limit on a frame, after its parts are put together. */
@@ -98,12 +100,12 @@ export function restOf (frame: Buffer): Buffer {
 
 /** Encodes a ttl: whole milliseconds, at least 0. A finite ttl is capped at 49.7 days. */
 export function ttlCode (ttl: number): number {
-  if (ttl >= NO_END) return ttl === Infinity ? NO_END : NO_END - 1
+  if (ttl >= UNSET) return ttl === Infinity ? NO_END : ttl === UNSET_TTL ? UNSET : NO_END - 1
   return Math.max(0, Math.floor(ttl))
 }
 
 export function ttlOf (code: number): number {
-  return code === NO_END ? Infinity : code
+  return code === NO_END ? Infinity : code === UNSET ? UNSET_TTL : code
 }
 
 /** @throws ProtocolViolationError when there is anything behind the id */

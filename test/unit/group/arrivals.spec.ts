@@ -10,7 +10,7 @@ async function storedAfter (meanwhile: (arrivals: Arrivals) => void): Promise<st
     meanwhile(arrivals)
     return { values: new Map([['k', { bytes: new Uint8Array(), ttl: Infinity, tags: ['own'] }]]), nowhere: new Set() }
   }
-  const arrivals = new Arrivals({ former: { of: () => ['b'], whenKnown: () => undefined, fetchMany }, isWanted: () => true, store: key => { stored.push(key) } })
+  const arrivals = new Arrivals({ former: { of: () => ['b'], whenKnown: () => undefined, fetch: () => undefined, fetchMany }, isWanted: () => true, store: key => { stored.push(key) } })
   await arrivals.expect(['k'])
   return stored
 }
@@ -41,7 +41,7 @@ describe('a value from a former owner that could not be stored', () => {
     let asked = 0
     const content = { bytes: new Uint8Array(), ttl: Infinity, tags: [] }
     const fetchMany = async (): Promise<FoundHere> => ({ values: new Map(asked++ === 0 ? [['a', content], ['b', content]] : []), nowhere: new Set() })
-    const arrivals = new Arrivals({ former: { of: () => ['b'], whenKnown: () => undefined, fetchMany }, isWanted: () => true, store: () => { throw new RangeError('no memory') } })
+    const arrivals = new Arrivals({ former: { of: () => ['b'], whenKnown: () => undefined, fetch: () => undefined, fetchMany }, isWanted: () => true, store: () => { throw new RangeError('no memory') } })
     expect((await rejection(arrivals.expect(['a', 'b']) as Promise<unknown>)).message).to.equal('no memory')
     await arrivals.expect(['b'])
     expect(asked).to.equal(2)

@@ -18,7 +18,7 @@ const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'moved 1', 'moved 
 const name = fc.string({ unit: 'binary', minLength: 1, maxLength: 40 })
 const key = fc.string({ unit: 'binary', maxLength: 60 })
 const value: fc.Arbitrary<Value> = fc.record({
-  ttl: fc.oneof(fc.nat({ max: 0xfffffffe }), fc.constant(Infinity)),
+  ttl: fc.oneof(fc.nat({ max: 0xfffffffc }), fc.constantFrom(Infinity, Number.MAX_VALUE)),
   bytes: fc.oneof(fc.uint8Array({ maxLength: 80 }), fc.nat({ max: 20_000 }).map(n => new Uint8Array(n).fill(7))).map(bytes => Buffer.from(bytes)),
   tags: fc.array(name, { maxLength: 4 }),
   format: fc.constantFrom('messagepack', 'json', ''),

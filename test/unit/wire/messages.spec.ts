@@ -27,7 +27,7 @@ const replacement: fc.Arbitrary<Replacement> = fc.record({
   group: name,
   key: name,
   bytes: fc.oneof(fc.uint8Array({ maxLength: 50 }), fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))).map(bytes => Buffer.from(bytes)),
-  ttl: fc.oneof(fc.nat({ max: 0xfffffffe }), fc.constant(Infinity)),
+  ttl: fc.oneof(fc.nat({ max: 0xfffffffc }), fc.constantFrom(Infinity, Number.MAX_VALUE)),
   tags: fc.array(name, { maxLength: 4 }),
   format: name
 })
