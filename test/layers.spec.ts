@@ -6,6 +6,7 @@ import { dirname, join, normalize, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const SRC = fileURLToPath(new URL('../src', import.meta.url))
+const TEST = fileURLToPath(new URL('.', import.meta.url))
 
 /** From the top down; what stands in one row may import within the row, as long as there is no cycle. */
 const LAYERS: readonly string[][] = [
@@ -102,6 +103,14 @@ describe('the layers', () => {
     const edges = new Map(sourceFiles().map(file => [file, importsOf(file).flatMap(link => target(link) ?? [])]))
     expect(findCycle(edges)).to.equal(undefined)
     expect(findCycle(new Map([['a', ['b']], ['b', ['c']], ['c', ['a']]]))).to.deep.equal(['a', 'b', 'c', 'a'])
+  })
+})
+
+describe('tests outside test/unit/ and test/support/', () => {
+  it('import nothing from src/group/, src/cache/ or src/cluster/, so that this code can be replaced under them', () => {
+    const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
+    expect(files.length).to.be.greaterThan(100)
+    expect(files.filter(file => /\.\.\/src\/(group|cache|cluster)\//.test(readFileSync(join(TEST, file), 'utf8')))).to.deep.equal([])
   })
 })
 

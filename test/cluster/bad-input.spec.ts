@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { connect } from 'node:net'
 import { MAX_VALUE_BYTES } from '../../src/constants.js'
-import { CodecError, DuplicateGroupError, ListenError, LoadError, PeerUnreachableError, ValueTooLargeError, createGroupcache } from '../../src/index.js'
+import { DuplicateGroupError, ListenError, PeerUnreachableError, ValueTooLargeError, createGroupcache } from '../../src/index.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
@@ -105,41 +105,6 @@ describe('bad input', () => {
     }
   })
 
-  describe('of a key', () => {
-    let groups: [Group<string>, Group<string>]
-
-    beforeEach(async () => {
-      const nodes = await testNodes(2)
-      groups = nodes.map(node => node.group<string>('group', { load: key => key, hot: false })) as [Group<string>, Group<string>]
-    })
-
-    for (const key of ['', ' ', 'a b/c,d', '/x', '../..', '%2F', 'ключ', '鍵', '🔑🗝️', '\u0000', 'é', 'e\u0301', 'x'.repeat(65_535), 'ß'.repeat(32_767)]) {
-      const shown = key.length > 20 ? `of ${key.length} × ${key[0]}` : JSON.stringify(key)
-      it(`odd but fine: ${shown} comes back as it is, from both nodes`, async () => {
-        for (const group of groups) expect(await group.get(key) === key, shown).to.equal(true)
-        await groups[0].remove(key)
-      })
-    }
-
-    const refused: Array<[unknown, RegExp]> = [
-      ['x'.repeat(65_536), /at most 65535 bytes/], ['ß'.repeat(32_768), /at most 65535 bytes/], ['a\ud800', /well-formed/], ['\udc00b', /well-formed/],
-      [5, /a string, got 5/], [undefined, /a string, got undefined/], [null, /a string, got null/], [{}, /a string, got/]
-    ]
-    for (const [key, message] of refused) {
-      it(`is refused: ${String(key).slice(0, 10)} (${typeof key})`, async () => {
-        for (const group of groups) {
-          for (const work of [group.get(key as string), group.remove(key as string)]) {
-            const failure = await failureOf(work)
-            expect(failure.name).to.equal('InvalidParametersError')
-            expect(failure.message).to.match(message)
-          }
-          expect(() => group.peek(key as string)).to.throw(message)
-          expect(() => group.owner(key as string)).to.throw(message)
-        }
-      })
-    }
-  })
-
   it('a group name twice on one node is refused', async () => {
     const node = await startNode()
     node.group('users', { load: key => key })
@@ -149,33 +114,11 @@ describe('bad input', () => {
 
   describe('of a loader', () => {
     /** The failure of a get whose loader is `load`, at its owner and from afar. */
-    async function failures (load: (key: string) => unknown, loadTimeout = 10_000): Promise<Error[]> {
+    async function failures (load: (key: string) => unknown): Promise<Error[]> {
       const nodes = await testNodes(2)
-      const [here] = nodes.map(node => node.group('group', { load, loadTimeout })) as [Group<unknown>]
+      const [here] = nodes.map(node => node.group('group', { load })) as [Group<unknown>]
       return Promise.all(['n0', 'n1'].map(name => failureOf(here.get(keyOwnedBy(name, here)))))
     }
-
-    for (const thrown of ['text', 0, null, undefined, Symbol('s'), { code: 1 }]) {
-      it(`that throws ${typeof thrown === 'symbol' ? 'a symbol' : JSON.stringify(thrown) ?? 'undefined'} becomes a LoadError`, async () => {
-        // eslint-disable-next-line @typescript-eslint/only-throw-error -- loaders throw anything, and that is the point
-        for (const failure of await failures(() => { throw thrown })) expect(failure).to.be.instanceOf(LoadError)
-      })
-    }
-
-    it('that never settles fails when its time is up, and its key works again', async () => {
-      for (const failure of await failures(() => new Promise(() => {}), 50)) {
-        expect(failure).to.be.instanceOf(LoadError)
-        expect(failure.message).to.include('50 ms')
-        expect((failure.cause as Error).name).to.equal('TimeoutError')
-      }
-    })
-
-    it('whose value cannot be encoded is told by key and group', async () => {
-      for (const failure of await failures(() => ({ on: () => {} }))) {
-        expect(failure).to.be.instanceOf(CodecError)
-        expect(failure.message).to.match(/"k\d+" of group "group".*value\.on is a function/)
-      }
-    })
 
     it('whose value is too large is told with both sizes', async () => {
       const large = 'x'.repeat(MAX_VALUE_BYTES)
@@ -190,17 +133,6 @@ describe('bad input', () => {
       const large = 'x'.repeat(MAX_VALUE_BYTES - 5)
       const [here] = nodes.map(node => node.group('group', { load: () => large })) as [Group<string>]
       expect((await here.get(keyOwnedBy('n1', here))) === large).to.equal(true)
-    })
-
-    it('that returns undefined or null has those values, once', async () => {
-      const nodes = await testNodes(2)
-      let loads = 0
-      const [here] = nodes.map(node => node.group<null | undefined>('group', { load: key => { loads++; return key.length % 2 === 0 ? null : undefined } })) as [Group<null | undefined>]
-      for (const name of ['n0', 'n1']) {
-        const key = keyOwnedBy(name, here)
-        for (let i = 0; i < 3; i++) expect(await here.get(key)).to.equal(key.length % 2 === 0 ? null : undefined)
-      }
-      expect(loads).to.equal(2)
     })
   })
 

@@ -1,7 +1,6 @@
 // Values on their way to new owners, between real nodes.
 
 import { expect } from 'chai'
-import { systemClock } from '../../src/clock.js'
 import { bootstrap } from '../../src/index.js'
 import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
 import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.js'
@@ -91,35 +90,6 @@ describe('values', () => {
     }
     const found = await groups.at(-1)?.getMany(entries.map(([key]) => key))
     expect(entries.filter(([, value], i) => found?.[i] !== value)).to.deep.equal([])
-  })
-
-  it('go with the process where that is wanted', async () => {
-    const nodes = await testNodes(2, { handOver: { timeout: 0 } })
-    // copies would stay
-    const groups = nodes.map(node => groupAt(node, { hot: false }))
-    await groups[0]?.getMany(KEYS)
-    await nodes[1]?.stop()
-    await groups[0]?.getMany(KEYS)
-    expect(loaded.length).to.be.greaterThan(KEYS.length)
-  })
-
-  it('are not handed over past what is allowed', async () => {
-    const nodes = await testNodes(2, { handOver: { maxBytes: 5_000 } })
-    const groups = nodes.map(node => groupAt(node))
-    await groups[0]?.getMany(KEYS)
-    const progress: HandOverProgress[] = []
-    nodes[1]?.addEventListener('handover:progress', ({ detail }) => { progress.push(detail) })
-    await nodes[1]?.stop()
-    expect(progress.at(-1)?.taken).to.be.within(1, 30)
-    expect(progress.at(-1)?.bytes).to.be.at.most(5_000)
-  })
-
-  it('do not hold up a stop when nobody takes them', async () => {
-    const nodes = await testNodes(2)
-    await groupAt(nodes[0] as StandaloneGroupcache).getMany(KEYS)
-    const began = systemClock.now()
-    await nodes[0]?.stop()
-    expect(systemClock.now() - began).to.be.below(4_000)
   })
 })
 

@@ -4,9 +4,9 @@ import { expect } from 'chai'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import { pause, systemClock } from '../../src/clock.js'
 import { Standing } from '../../src/coherence/standing.js'
-import { GroupHandle } from '../../src/group/group-handle.js'
 import { cacheHandlerOf } from '../../src/next/cache-handler.js'
 import { BuildSite, Site } from '../../src/next/entries.js'
 import { useCacheHandlerOf } from '../../src/next/use-cache-handler.js'
@@ -340,6 +340,8 @@ describe('groupcache/next', () => {
     let own: TestCluster
     let sites: [Site, Site]
     let standings: Standing[]
+    /** The groups of the first site, through which it tells the other one. */
+    let groups: object[]
     beforeEach(async () => {
       standings = []
       const undo = patch(Standing, 'start', start => function (this: Standing) {
@@ -349,13 +351,16 @@ describe('groupcache/next', () => {
       own = await createTestCluster(2).finally(undo)
       // its own ring stays as it was
       for (const node of own.nodes) node.addEventListener('ring:change', event => { event.stopImmediatePropagation() })
+      const { mock: creations } = mock.method(own.nodes[0] as TestCluster['nodes'][number], 'group')
       sites = own.nodes.map(node => new Site(node)) as [Site, Site]
+      groups = creations.calls.map(({ result }) => result as object)
     })
     afterEach(() => own.stop())
 
     async function revalidateUntold (tag: string): Promise<void> {
-      const undo = patch(GroupHandle, 'loadAt', () => () => Promise.resolve('no loader'))
-      await sites[0].revalidations.revalidate([tag]).finally(undo)
+      for (const group of groups) Object.assign(group, { loadAt: () => Promise.resolve('no loader') })
+      await sites[0].revalidations.revalidate([tag])
+      for (const group of groups) Reflect.deleteProperty(group, 'loadAt')
       expect(sites[1].revalidations.isExpired([tag], 1)).to.equal(false)
     }
     const freeze = (): void => { for (const standing of standings) standing.until = systemClock.now() }

@@ -19,7 +19,7 @@ const READS: Record<string, Call> = {
   locate: (group, key, options) => group.locate(key, options)
 }
 const CALLS: Record<string, Call> = { ...READS, ...Object.fromEntries(INVALIDATIONS) }
-const INVALID_KEYS = ['\ud800', 'a\udc00b', 'k'.repeat(65_536), 'é'.repeat(40_000), 5, undefined, null, {}] as never[]
+const INVALID_KEYS = ['\ud800', 'a\udc00b', 'k'.repeat(65_536), 'ß'.repeat(32_768), 5, undefined, null, {}] as never[]
 
 describe('arguments:', () => {
   useVirtualTime()
@@ -61,7 +61,7 @@ describe('arguments:', () => {
   }
 
   it('any well-formed string is a key, at every member', async () => {
-    const keys = ['', '/', 'a/b c,d', '%2F', '日本', '😀', '\0', '__proto__', 'constructor', '\u00e9', 'e\u0301', 'k'.repeat(65_535)]
+    const keys = ['', '/', 'a/b c,d', '%2F', '日本', '😀', '\0', '__proto__', 'constructor', '\u00e9', 'e\u0301', 'k'.repeat(65_535), 'ß'.repeat(32_767)]
     const { a, b } = await cluster.group({ load: key => key })
     expect([await a.getMany(keys), await Promise.all(keys.map(key => b.get(key))), keys.map(key => a.peek(key))]).to.deep.equal([keys, keys, keys])
     await a.removeMany(keys)
@@ -71,7 +71,7 @@ describe('arguments:', () => {
   it('an invalid key is refused, and fails alone in getManySettled', async () => {
     for (const key of INVALID_KEYS) {
       for (const name of ['get', 'locate', 'remove', 'set']) await expectInvalid(() => (CALLS[name] as Call)(group, key), 'key', key)
-      expect(() => group.peek(key)).to.throw(/^key: expected /)
+      for (const method of ['peek', 'owner'] as const) expect(() => group[method](key)).to.throw(/^key: expected /)
       expect(await refusal(() => group.removeMany(['k', key]))).to.be.instanceOf(InvalidParametersError)
       expect(await rejection(group.getMany(['k', key]))).to.be.instanceOf(InvalidParametersError)
       const [valid, invalid] = await group.getManySettled(['k', key])

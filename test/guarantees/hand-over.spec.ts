@@ -178,6 +178,15 @@ describe('hand-over:', () => {
       for (const { b } of groups) expect(keys.filter(key => b.peek(key) !== undefined)).to.deep.equal([keys[0], keys[4]])
     })
 
+    it('sends nothing with handOver.timeout: 0, and is not delayed by a member that lacks the group', async () => {
+      const cluster = await startCluster(['a', 'b', 'c'], name => name === 'a' ? { handOver: { timeout: 0 } } : {})
+      const { a, b } = await cluster.group(name => name === 'c' ? undefined : {})
+      await Promise.all([a.get(cluster.key('a', 'b')), b.get(cluster.key('b'))])
+      await cluster.stop('a')
+      expect(b.stats().items).to.equal(1)
+      expect(await duration(cluster.stop('b'))).to.be.below(1_000)
+    })
+
     it('goes on with the others when one member is silent, and is delayed by handOver.timeout at most', async () => {
       const cluster = await startCluster(['a', 'b', 'c'], { handOver: { timeout: 1_000 } })
       const { a, b } = await cluster.group()
@@ -189,6 +198,25 @@ describe('hand-over:', () => {
       expect(b.peek(keys[0])).to.equal(`${keys[0]} from a`)
       expect(reports.at(-1)).to.include({ taken: 1, isDone: true })
     })
+  })
+
+  it('local copies outlast a join and a leave, for as long as the new owner can notify their holder', async () => {
+    const cluster = await startCluster<'a' | 'b' | 'c' | 'd'>(['b', 'c', 'd'])
+    const { c } = await cluster.group()
+    const keys = [...cluster.keys(2, 'a', 'b'), cluster.key('d', 'b', 'a')] as [string, string, string]
+    const kept = (): boolean[] => keys.map(key => c.peek(key) !== undefined)
+    await c.getMany(keys)
+    await cluster.add('a')
+    await cluster.stop('d')
+    for (const ms of [0, 2 * LEASE]) {
+      await sleep(ms)
+      expect(kept()).to.deep.equal([true, true, true])
+    }
+    await cluster.member('b').group(c.name).remove(keys[0])
+    expect(kept()).to.deep.equal([false, true, true])
+    cluster.isolate('c')
+    await sleep(LEASE)
+    expect(kept()).to.deep.equal([false, false, false])
   })
 
   it('a replica answers for an owner that is silent, whether the successor has it or a member in another zone', async () => {

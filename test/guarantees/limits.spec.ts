@@ -107,6 +107,16 @@ describe('limits:', () => {
     }
   })
 
+  it('tags count towards maxBytes', async () => {
+    const group = await alone({})
+    await group.set('k', 'v')
+    const plain = group.stats().bytes
+    await group.set('k', 'v', { tags: ['x'.repeat(255)] })
+    expect(group.stats().bytes).to.be.above(plain + 255)
+    await group.set('k', 'v')
+    expect(group.stats().bytes).to.equal(plain)
+  })
+
   it('maxBytes is 64 MiB by default', async () => {
     const group = await alone({ codec: bytes(), load: () => new Uint8Array(4 * 1024 * 1024) })
     for (const key of numbers(20)) await group.get(key)

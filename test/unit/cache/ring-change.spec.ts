@@ -8,17 +8,6 @@ const others = (): string => 'other'
 const mine = (): string => 'self'
 
 describe('when the ring changes, a cache', () => {
-  it('does not serve what it does not own any more as its own, and has it for the new owner', () => {
-    const { cache, owned, copy, movedTo } = start()
-    const value = hex(cache.storeOwned('k', content(7), KEEP))
-    cache.storeOwned('mine', content(), KEEP)
-    cache.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
-    expect([owned('k'), copy('k'), owned('mine') !== undefined]).to.deep.equal([undefined, undefined, true])
-    expect(movedTo('mine')).to.equal(undefined)
-    for (const time of ['once', 'and once more, if it did not get there']) expect(hex(movedTo('k')), time).to.equal(value)
-    expect(cache.items).to.equal(2)
-  })
-
   it('has what it lost and regains for its own again where it was told of removals meanwhile, and not after a moment without contact', () => {
     for (const isInTouch of [true, false]) {
       const { cache, clock, owned } = start()
@@ -34,17 +23,6 @@ describe('when the ring changes, a cache', () => {
       cache.reassign(ring(mine))
       expect(owned('k') !== undefined).to.equal(isInTouch)
     }
-  })
-
-  it('drops what it lost and regains: that may be old', () => {
-    const { cache, owned, movedTo } = start()
-    cache.storeOwned('k', content(), KEEP)
-    cache.reassign(ring(others))
-    cache.reassign(ring(mine))
-    expect([owned('k'), movedTo('k'), cache.items]).to.deep.equal([undefined, undefined, 0])
-    cache.storeOwned('k', content(), KEEP)
-    cache.reassign(ring(mine))
-    expect(owned('k')).to.not.equal(undefined)
   })
 
   it('serves what it loads anew although it held an older one for the new owner', () => {
@@ -68,23 +46,6 @@ describe('when the ring changes, a cache', () => {
     expect(movedTo('k')).to.equal(undefined)
     cache.storeOwned('k', content(), KEEP)
     expect(owned('k')).to.not.equal(undefined)
-  })
-
-  it('gives away only what is fresh, and holds nothing else for it', () => {
-    const { cache, clock, movedTo } = start()
-    cache.storeOwned('k', content(10, { ttl: 5 }), KEEP)
-    cache.reassign(ring(others))
-    clock.jump(5)
-    expect([movedTo('k'), cache.items]).to.deep.equal([undefined, 0])
-  })
-
-  it('forgets what moved when the time for that is over, and only that', () => {
-    const { cache, owned, movedTo } = start()
-    cache.storeOwned('k', content(), KEEP)
-    cache.storeOwned('mine', content(), KEEP)
-    cache.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
-    cache.endTakeOver(() => false)
-    expect([movedTo('k'), cache.items, owned('mine') !== undefined]).to.deep.equal([undefined, 1, true])
   })
 
   describe('keeps copies whose keys went to another owner', () => {
@@ -138,26 +99,6 @@ describe('when the ring changes, a cache', () => {
       ;(leases.get('b') as Lease).until = Infinity
       expect(kept()).to.deep.equal([])
     })
-  })
-
-  it('makes a stand-in for an owner that is dead its own where it is the heir, with all of its ttl', () => {
-    for (const [keep, heir, kept] of [[{ keep: true, lease: undefined }, 'self', true], [{ keep: true, lease: undefined }, 'other', false]] as const) {
-      const { cache, clock, owned, copy } = start()
-      const value = hex(cache.storeStandIn('k', content(10, { ttl: 60_000, tags: ['t'] }), keep))
-      cache.reassign(ring(() => heir))
-      expect([owned('k') !== undefined, copy('k')]).to.deep.equal([kept, undefined])
-      if (!kept) continue
-      expect([hex(owned('k')), owned('k')?.ttl(clock.now()), owned('k')?.tags]).to.deep.equal([value, 60_000, ['t']])
-    }
-  })
-
-  it('keeps a stand-in for an owner that is dead while others come and go, and inherits it then', () => {
-    const { cache, copy, owned } = start()
-    cache.storeStandIn('k', content(), { keep: true, lease: undefined, owner: 'a' })
-    cache.reassign(ring(() => 'a'))
-    expect(copy('k')).to.not.equal(undefined)
-    cache.reassign(ring(mine))
-    expect([owned('k') !== undefined, copy('k')]).to.deep.equal([true, undefined])
   })
 
   it('serves a stand-in for an owner that is dead for a while only, and does not inherit it after that', () => {

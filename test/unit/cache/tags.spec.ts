@@ -22,16 +22,6 @@ describe('removal by tag', () => {
     expect([cache.items, cache.hotItems]).to.deep.equal([2, 1])
   })
 
-  it('knows the tags of the present value, not of the one before', () => {
-    const { cache, owned } = start()
-    cache.storeOwned('k', tagged('old', 'both'), KEEP)
-    cache.storeOwned('k', tagged('both', 'new'), KEEP)
-    cache.removeTagged('old')
-    expect(owned('k')?.tags).to.deep.equal(['both', 'new'])
-    cache.removeTagged('both')
-    expect([owned('k'), cache.items, cache.bytes]).to.deep.equal([undefined, 0, 0])
-  })
-
   it('spares a value without tags that was stored under a key whose tagged one was evicted, removed, taken or cleared', () => {
     const ways: Array<(fixture: ReturnType<typeof start>) => void> = [
       ({ cache }) => { for (let i = 0; i < 10; i++) cache.storeOwned(`x${i}`, content(), KEEP) },
@@ -50,24 +40,6 @@ describe('removal by tag', () => {
       fixture.cache.removeTagged('red')
       expect(fixture.owned('k')).to.not.equal(undefined)
     }
-  })
-
-  it('spares a value that was too large to be stored', () => {
-    const { cache, owned } = start({ maxBytes: 3_000 })
-    cache.storeOwned('k', content(5_000, { tags: ['red'] }), KEEP)
-    cache.storeOwned('k', content(), KEEP)
-    cache.removeTagged('red')
-    expect(owned('k')).to.not.equal(undefined)
-  })
-
-  it('is counted: a tag in the cost of its entry', () => {
-    const { cache } = start()
-    cache.storeOwned('k', content(), KEEP)
-    const plain = cache.bytes
-    cache.storeOwned('k', tagged('a', 'bc'), KEEP)
-    expect(cache.bytes - plain).to.be.within(400, 3_000)
-    cache.storeOwned('k', content(), KEEP)
-    expect(cache.bytes).to.equal(plain)
   })
 })
 

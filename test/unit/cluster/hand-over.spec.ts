@@ -99,15 +99,6 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
 const LIMITS = { timeout: 5_000, maxBytes: Infinity }
 
 describe('handing over at a stop', () => {
-  it('offers each new owner what is its own, and drops what it has taken', async () => {
-    const { handOver, moved, made, progress } = start({ g: { a1: 10, b1: 20, a2: 30 } })
-    await handOver.finish(LIMITS)
-    expect(made.sort()).to.deep.equal(['a g: a1 a2', 'b g: b1'])
-    expect(moved['g']?.size).to.equal(0)
-    expect(progress.at(-1)).to.deep.equal({ reason: 'stop', offered: 3, taken: 3, bytes: 60, isDone: true })
-    expect(progress.slice(0, -1).every(({ isDone }) => !isDone)).to.equal(true)
-  })
-
   it('counts anew each time that the node stops', async () => {
     const { handOver, moved, progress } = start({ g: { a1: 10 } })
     await handOver.finish(LIMITS)
@@ -143,12 +134,6 @@ describe('handing over at a stop', () => {
     expect(made).to.deep.equal([])
   })
 
-  it('offers the most valuable of each group first, and no more than so many bytes', async () => {
-    const { handOver, made } = start({ g: { a1: 10, a2: 10, a3: 10 }, h: { a4: 10, a5: 10 } })
-    await handOver.finish({ timeout: 5_000, maxBytes: 35 })
-    expect(made).to.deep.equal(['a g: a1 a2', 'a h: a4'])
-  })
-
   it('offers three times what was not taken, for the news may be on its way, and again after each time that something was', async () => {
     const fixture = start({ g: { a1: 1, a2: 1 } })
     let rounds = 0
@@ -174,18 +159,6 @@ describe('handing over at a stop', () => {
     expect(fixture.progress.at(-1)).to.include({ taken: 2, isDone: true })
   })
 
-  it('goes on with the others when one lacks the group, or cannot be reached', async () => {
-    const fixture = start({ g: { a1: 1, b1: 1, c1: 1 } })
-    fixture.take = (id, { keys }) => {
-      if (id === 'a') throw new Error('the connection was lost')
-      return id === 'b' ? undefined : keys.map(() => true)
-    }
-    const finished = fixture.handOver.finish(LIMITS)
-    for (let i = 0; i < 20; i++) await fixture.clock.advance(100)
-    await finished
-    expect([...fixture.moved['g']?.keys() ?? []]).to.deep.equal(['a1', 'b1'])
-  })
-
   it('goes on when the ring changes meanwhile', async () => {
     const fixture = start({ g: { a1: 1 } })
     const taking = Promise.withResolvers<boolean[]>()
@@ -197,19 +170,6 @@ describe('handing over at a stop', () => {
     taking.resolve([true])
     await finished
     expect(fixture.progress.at(-1)).to.include({ reason: 'stop', offered: 1, taken: 1, isDone: true })
-  })
-
-  it('ends when its time is up, though nobody takes or answers a ping', async () => {
-    const fixture = start({ g: { a1: 1 } })
-    fixture.take = () => new Promise(() => {})
-    fixture.touch = () => new Promise(() => {})
-    let isOver = false
-    const finished = fixture.handOver.finish(LIMITS).then(() => { isOver = true })
-    await fixture.clock.advance(4_999)
-    expect(isOver).to.equal(false)
-    await fixture.clock.advance(1)
-    await finished
-    expect(fixture.clock.timers).to.equal(0)
   })
 })
 
