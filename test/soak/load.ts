@@ -58,7 +58,7 @@ export class SoakLoad {
     this.#init = init
     this.#random = seeded(init.seed)
     this.#acts = [
-      [0.71, () => this.#getSmall()],
+      [0.67, () => this.#getSmall()],
       [0.02, () => this.#getLarge()],
       [0.06, () => this.#getMany()],
       [0.04, () => this.#getAborted()],
@@ -70,6 +70,7 @@ export class SoakLoad {
       [0.008, () => this.#removeMany()],
       [0.004, () => this.#removeLarge()],
       [0.002, () => this.#removeByTag()],
+      [0.04, () => this.#removeAbsent()],
       [0.0005, () => this.#clear()]
     ]
   }
@@ -173,6 +174,15 @@ export class SoakLoad {
   #removeByTag (): Promise<void> {
     const tag = tagOf(this.#smallKey())
     return this.#change(keysWith(tag), () => this.#init.groups.values.removeByTag(tag))
+  }
+
+  /**
+   * Fills each member's log of removals a few times a minute. The log is bounded, and drops half of its entries when it
+   * is full. The other removals alone would take a quarter of an hour to fill it, and that would look like a leak.
+   */
+  #removeAbsent (): Promise<void> {
+    const keys = Array.from({ length: 128 }, () => `absent ${Math.floor(this.#random() * 1e9)}`)
+    return this.#change([], () => this.#init.groups.faulty.removeMany(keys))
   }
 
   /** Without new versions at the origin, which would be one for every key. */

@@ -27,8 +27,7 @@ const COUNT = { unit: '', pick: 'min', share: 0, least: 3, isOfMembers: true } a
 
 export const WATCHED: readonly Watched[] = [
   { quantity: 'rss', name: 'resident set', pick: 'median', ...MEMORY },
-  { quantity: 'heap', name: 'heap used, least', pick: 'min', ...MEMORY },
-  { quantity: 'data', name: 'heap but for code, least', pick: 'min', ...MEMORY },
+  { quantity: 'heap', name: 'heap retained, least', pick: 'min', ...MEMORY },
   { quantity: 'external', name: 'external, least', pick: 'min', ...MEMORY },
   { quantity: 'handles', name: 'handles', ...COUNT },
   { quantity: 'timers', name: 'timers', ...COUNT },
@@ -60,7 +59,7 @@ export function findings (samples: readonly Sample[], warmUp: number, seed: numb
 }
 
 /**
- * Standard errors that the slope has to be away from none. Eight quantities of two processes are judged in one run, and the
+ * Standard errors that the slope has to be away from none. Seven quantities of two processes are judged in one run, and the
  * errors come out too small; of 200 hours of noise alone 3 in 100 are beyond 2.5 of them, and 1 beyond 3.5.
  */
 const CERTAIN = 4
@@ -71,8 +70,8 @@ export function isGrowth ({ theilSen, error, level, hours }: Trend, { share, lea
 }
 
 /**
- * Twenty minutes, in which caches, compiled code and the heap find their size, and tables fill that have one: under this load
- * the log of removals is full after 18. Of shorter runs a third: what they find may be such a table. In seconds.
+ * Twenty minutes, in which caches and the heap find their size, and bounded tables fill. Of shorter runs a third: what
+ * a run of less than half an hour finds may be such a table. In seconds.
  */
 export function warmUpOf (seconds: number): number {
   return Math.min(1_200, seconds / 3)

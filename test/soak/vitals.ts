@@ -2,7 +2,6 @@
 
 import { getEventListeners } from 'node:events'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { getHeapCodeStatistics } from 'node:v8'
 import type { GroupStats, StandaloneGroupcache } from '../../src/index.js'
 import type { WaitingTimers } from '../support/timers.js'
 
@@ -11,11 +10,8 @@ const MIB = 1024 * 1024
 /** MiB, milliseconds and counts. */
 export interface Vitals {
   rss: number
+  /** What the heap retained at the last full garbage collection. */
   heap: number
-  /** Of the heap, functions that V8 has compiled, which it goes on with for hours under a light load. Bounded by the program, so it is told apart. */
-  code: number
-  /** The heap without these. */
-  data: number
   /** All memory outside of the heap that V8 knows of, array buffers included. */
   external: number
   buffers: number
@@ -37,7 +33,7 @@ export interface Vitals {
   loads: number
 }
 
-export const VITALS: ReadonlyArray<keyof Vitals> = ['rss', 'heap', 'code', 'data', 'external', 'buffers', 'handles', 'sockets', 'timers', 'listeners', 'streams', 'connections', 'members', 'delayP99', 'delayMax', 'items', 'bytes', 'gets', 'loads']
+export const VITALS: ReadonlyArray<keyof Vitals> = ['rss', 'heap', 'external', 'buffers', 'handles', 'sockets', 'timers', 'listeners', 'streams', 'connections', 'members', 'delayP99', 'delayMax', 'items', 'bytes', 'gets', 'loads']
 
 /** Something that says how many listeners it has for an event, as everything of libp2p does. */
 interface Listened { listenerCount (event: string): number }
@@ -48,14 +44,14 @@ const CONNECTION_EVENTS = ['close', 'message', 'drain', 'remoteClose', 'stream',
 const STREAM_EVENTS = ['message', 'drain', 'close', 'remoteCloseWrite', 'remoteCloseRead', 'idle']
 const PUBSUB_EVENTS = ['message', 'subscription-change', 'gossipsub:message', 'gossipsub:heartbeat', 'gossipsub:graft', 'gossipsub:prune']
 
-const LOOKS_PER_CODE = 10
+const LOOKS_PER_COLLECTION = 5
 
 export class VitalSigns {
   readonly #node: StandaloneGroupcache
   readonly #timers: WaitingTimers
   readonly #signal: AbortSignal
   readonly #delay = monitorEventLoopDelay({ resolution: 10 })
-  #code = 0
+  #retained = 0
   #looks = 0
 
   /** @param signal - one that many gets share */
@@ -72,9 +68,11 @@ export class VitalSigns {
 
   /** The delays are those since the last time. */
   now (): Vitals {
-    const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage()
-    // it looks through the whole heap
-    if (this.#looks++ % LOOKS_PER_CODE === 0) this.#code = compiledCode()
+    if (this.#looks++ % LOOKS_PER_COLLECTION === 0) {
+      globalThis.gc?.()
+      this.#retained = process.memoryUsage().heapUsed
+    }
+    const { rss, external, arrayBuffers } = process.memoryUsage()
     // of timers it tells only those that keep the process alive
     const kinds = process.getActiveResourcesInfo().filter(kind => kind !== 'Timeout' && kind !== 'Immediate')
     const { members, groups } = this.#node.stats()
@@ -83,9 +81,7 @@ export class VitalSigns {
     const total = (name: keyof GroupStats): number => Object.values(groups).reduce((sum, stats) => sum + stats[name], 0)
     const vitals: Vitals = {
       rss: rss / MIB,
-      heap: heapUsed / MIB,
-      code: this.#code / MIB,
-      data: (heapUsed - this.#code) / MIB,
+      heap: this.#retained / MIB,
       external: external / MIB,
       buffers: arrayBuffers / MIB,
       handles: kinds.length,
@@ -128,11 +124,6 @@ export class VitalSigns {
     ]
     return counts.reduce((sum, each) => sum + each, ofProcess)
   }
-}
-
-function compiledCode (): number {
-  const { code_and_metadata_size: machine, bytecode_and_metadata_size: bytecode } = getHeapCodeStatistics()
-  return machine + bytecode
 }
 
 function count (target: unknown, events: readonly string[]): number {
