@@ -172,19 +172,8 @@ export const FLEETING_PER_SECOND = 4
 export const FLEETING_TIME = 2_000
 /** Hosts whose fleeting connections are counted. */
 export const MAX_FLEETING_HOSTS = 1_000
-/** Streams that one peer may have open at a time to swap member tables. */
-export const MAX_TABLE_STREAMS = 4
-
-/** Up to this many offences within OFFENCE_WINDOW cost a peer only the stream on which it made them. After one more, the peer is refused. */
-export const MAX_FORGIVEN_OFFENCES = 2
-export const OFFENCE_WINDOW = 60_000
-/** How long such a peer is refused: the n-th time for min(MAX_REFUSAL, MIN_REFUSAL · 2ⁿ⁻¹). */
-export const MIN_REFUSAL = 5_000
-export const MAX_REFUSAL = 5 * 60_000
-/** A peer that has behaved for so long after it was let in again has a clean record. */
-export const OFFENCES_KEPT_FOR = 10 * 60_000
-/** Peers whose offences are remembered. */
-export const MAX_OFFENDERS = 1_000
+/** Streams that a peer may have open on one connection to swap member tables. */
+export const MAX_TABLE_STREAMS = 8
 
 /** A trace context that travels with a request. */
 export const MAX_TRACE_BYTES = 1_024

@@ -5,7 +5,6 @@ import { expect } from 'chai'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Registry } from 'prom-client'
-import { RATES } from '../src/wire/messages.js'
 import { startNode, stopNodes } from './support/nodes.js'
 
 const SRC = fileURLToPath(new URL('../src/', import.meta.url))
@@ -55,11 +54,5 @@ describe('the documents', () => {
     const named = [...read('security.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
     expect(named.length).to.be.greaterThan(20)
     expect(named.filter(file => !existsSync(new URL(`../${file}`, import.meta.url)))).to.deep.equal([])
-  })
-
-  it('give the allowances that there are', () => {
-    const text = read('protocol.md')
-    const shown = (rate: number): string => rate.toLocaleString('en')
-    for (const { burst, perSecond, what } of Object.values(RATES)) expect(text, what).to.include(`| ${shown(burst)} | ${shown(perSecond)} |`)
   })
 })

@@ -328,10 +328,6 @@ export class ManualMembers {
     return [this.#self]
   }
 
-  get (id: string): MemberRecord | undefined {
-    return this.#members.get(id)
-  }
-
   /** Adds or updates a member. This node never hears when the member begins a group, so it takes the member to have every group. */
   add (told: MemberRecord): void {
     const { app: _app, groups: _groups, ...place } = told

@@ -115,7 +115,6 @@ export class Cluster {
       events: components.events,
       addressesOf: peer => this.#addressesOf(peer.toString()),
       isMember: id => this.view.has(id),
-      isRefused: id => this.core.network.peer(id).isRefused,
       log
     })
     const timing = init.membership === 'manual' ? TIMINGS.lan : init.membership
@@ -127,8 +126,6 @@ export class Cluster {
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
       takePlace: isManual || init.label === undefined || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
       strangers: () => this.#gossip?.strangers ?? [],
-      onRefused: id => { this.#hangUp(id, 'it is refused, for what it sent') },
-      onReadmitted: id => { this.#readmit(id) },
       network: {
         protocols: requestProtocols(prefix),
         relayProtocol: `${prefix}/relay/1.2.0`,
@@ -206,8 +203,7 @@ export class Cluster {
       view,
       exchange: this.#exchange,
       mayPublish: () => this.core.succession.mayBeAnnounced,
-      isHeard: (author, news) => network.peer(author).grants('news') && !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
-      onLie: (id, what) => { network.peer(id).offend(what) },
+      isHeard: (author, news) => !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
       onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
         // a member that started later finds this node in a table, and dials it at once
@@ -332,10 +328,7 @@ export class Cluster {
     if (byUser) this.core.roster.include(record.id)
     if (this.core.roster.isExcluded(record.id)) return
     this.#manual?.add(record)
-    this.#take(this.#gossip?.get(record.id))
-  }
-
-  #take (known: MemberRecord | undefined): void {
+    const known = this.#gossip?.get(record.id)
     if (known !== undefined && isPresent(known)) this.core.roster.apply({ kind: 'join', member: known })
   }
 
@@ -364,10 +357,9 @@ export class Cluster {
   }
 
   #warnOfApart (id: string, via: string): void {
-    const obstacle = this.#dialler.obstacleTo(peerIdOf(id))
-    // this node is not meant to reach a peer that it refuses, that listens nowhere, or that is no member here
-    if (obstacle === 'own refusal' || (this.view.get(id)?.multiaddrs.length ?? 0) === 0) return
-    this.#warnings.apart(this.#party(id), this.#party(via), obstacle === 'hang-up')
+    // this node is not meant to reach a peer that listens nowhere, or that is no member here
+    if ((this.view.get(id)?.multiaddrs.length ?? 0) === 0) return
+    this.#warnings.apart(this.#party(id), this.#party(via), this.#dialler.obstacleTo(peerIdOf(id)) === 'hang-up')
   }
 
   /** A member as warnings name it. */
@@ -383,13 +375,6 @@ export class Cluster {
     const id = event.detail.toString()
     this.core.network.peer(id).disconnected(new PeerUnreachableError(id, 'the connection was lost'))
     this.admission.disconnected(id)
-    // a refused peer is not redialled until the refusal ends
-    if (!this.core.network.peer(id).isRefused) this.#gossip?.disconnected(id)
-  }
-
-  /** After its refusal a peer is a member again, if the membership still lists it or the user named it. */
-  #readmit (id: string): void {
-    this.#take((this.#gossip ?? this.#manual)?.get(id))
     this.#gossip?.disconnected(id)
   }
 }
@@ -401,8 +386,6 @@ export interface GossipInit extends Omit<MembershipParts, 'transport' | 'log'>, 
   network: Network
   view: View
   exchange: TableExchange
-  /** A member's table names others that are not there, or it passes on news that nobody signed. */
-  onLie: (id: string, what: string) => void
   /** Whether this node may publish news yet. */
   mayPublish: () => boolean
   /** Whether this node accepts a piece of news from its author. */

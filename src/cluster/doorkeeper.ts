@@ -1,8 +1,8 @@
-// Checks each connection as it opens: hangs up if the peer is refused for misbehaving or has too many connections, and else limits what the
+// Checks each connection as it opens: hangs up if the peer has too many connections, and else limits what the
 // connection may hold.
 
 import { MAX_PEER_CONNECTIONS } from '../constants.js'
-import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
+import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
 import { hangUp, limitConnection } from '../libp2p/yamux.js'
 import { consumeAtOnce } from '../libp2p/lists.js'
 import { limitUpgrades } from '../libp2p/early-limits.js'
@@ -50,18 +50,13 @@ export class Doorkeeper {
   #look (connection: Connection, isNew: boolean): void {
     const { connectionManager, registrar, network } = this.#init
     const { remotePeer } = connection
-    const id = remotePeer.toString()
     // looked up each time: what is known of a peer may be forgotten while its connection lasts
     const peer = (): Peer => network.peer(remotePeer)
-    if (peer().isRefused) {
-      hangUp(connection, new PeerUnreachableError(id, 'it is refused for a while, for what it sent'))
-      return
-    }
     const others = connectionManager.getConnections(remotePeer).filter(other => other !== connection && other.status === 'open')
     if (others.length >= MAX_PEER_CONNECTIONS) {
       const err = new ProtocolViolationError(`more than ${MAX_PEER_CONNECTIONS} connections`)
       hangUp(connection, err)
-      peer().noteViolation(err)
+      peer().logViolation(err)
       return
     }
     if (this.#limited.has(connection)) return
@@ -69,7 +64,7 @@ export class Doorkeeper {
     limitConnection(connection, {
       isNew,
       isHandled: protocol => registrar.getProtocols().includes(protocol),
-      onExcess: err => { peer().noteViolation(err) }
+      onExcess: err => { peer().logViolation(err) }
     })
   }
 }

@@ -59,10 +59,6 @@ export interface RingCoreInit extends RosterInit {
   strangers: () => readonly string[]
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
-  /** A peer is refused for misbehaving: its connections should be closed. */
-  onRefused?: (id: string) => void
-  /** A peer's refusal has ended: it may be a member again. */
-  onReadmitted?: (id: string) => void
 }
 
 export class RingCore {
@@ -79,8 +75,7 @@ export class RingCore {
   constructor (init: RingCoreInit) {
     this.#init = init
     const { self: { id: self }, clock, random, groups, network: { log } } = init
-    const mayJoin = (id: string): boolean => init.mayJoin?.(id) !== false && !this.network.peer(id).isRefused
-    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, mayJoin, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() }, onGone: id => { this.#onGone(id) } })
+    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() }, onGone: id => { this.#onGone(id) } })
     const { view } = this.roster
     this.network = new Network({
       ...init.network,
@@ -90,9 +85,7 @@ export class RingCore {
       isWelcome: id => !this.roster.isExcluded(id),
       observer: init.observer,
       answers: this.#answers(),
-      onPeer: id => this.coherence.onPeer(id),
-      onRefused: id => { this.#refuse(id) },
-      onReadmitted: id => { init.onReadmitted?.(id) }
+      onPeer: id => this.coherence.onPeer(id)
     })
     this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
@@ -197,7 +190,6 @@ export class RingCore {
     this.succession.stop()
     this.#keeper.stop()
     this.names.clear()
-    this.network.forgive()
   }
 
   #onMember (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void {
@@ -225,13 +217,6 @@ export class RingCore {
     if (how === 'ended') this.network.peer(id).ended(reason)
     else this.network.peer(id).endStreams(reason)
     this.coherence.onLost(id)
-  }
-
-  /** Takes a refused peer off this node's ring until it may come back: its keys have their next owner meanwhile, and it is told and asked nothing. */
-  #refuse (id: string): void {
-    this.network.peer(id).endStreams(new ConnectionLostError('it is refused, for what it sent'))
-    this.roster.drop(id, 'fail')
-    this.#init.onRefused?.(id)
   }
 
   /** The others may have taken this member's keys over, and have their values for it. */

@@ -1,7 +1,7 @@
 // Connections to peers: the one place that dials.
 
 import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../constants.js'
-import { ConnectionLostError, HandshakeRefusedError, PeerUnreachableError } from '../errors.js'
+import { ConnectionLostError, HandshakeRefusedError } from '../errors.js'
 import { dialTurns } from './dial-turns.js'
 import { firstOf, untilAborted } from '../flight/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from './addresses.js'
@@ -26,8 +26,6 @@ export interface DiallerInit {
   addressesOf: (peer: PeerId) => readonly Multiaddr[]
   /** Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own the same keys. @default every peer is a member */
   isMember?: (id: string) => boolean
-  /** Whether this node refuses a peer because it broke the rules. */
-  isRefused?: (id: string) => boolean
   /** @default the instance that the whole process shares */
   turns?: DialTurns
   log: Logger
@@ -36,8 +34,8 @@ export interface DiallerInit {
 /** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
 export type DialOutcome = 'connected' | 'refused' | 'failed'
 
-/** Why an attempt to reach a peer failed: the network; the other end, which took the connection and closed it; or this node, which refused the peer for what it sent. */
-export type Obstacle = 'network' | 'hang-up' | 'own refusal'
+/** Why an attempt to reach a peer failed: the network, or the other end, which accepted the connection and closed it. */
+export type Obstacle = 'network' | 'hang-up'
 
 export interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
@@ -93,7 +91,7 @@ export class Dialler {
       return untilAborted(signal, this.#turns.run(dialAddress, true))
     }
     const id = target.toString()
-    const connection = this.#openTo(target)
+    const connection = this.#connectionTo(target)
     if (connection !== undefined) return connection
     let underWay = this.#underWay.get(id)
     if (underWay === undefined) this.#underWay.set(id, underWay = this.#firstConnectionTo(target).finally(() => { this.#underWay.delete(id) }))
@@ -140,14 +138,13 @@ export class Dialler {
     return first === undefined ? undefined : hostAndPort(first)
   }
 
-  /** Why the last attempt to reach a peer failed. Recorded at the time, because a refusal may be over when this is called. */
+  /** Why the last attempt to reach a peer failed. */
   obstacleTo (peer: PeerId): Obstacle {
     return this.#obstacles.get(peer.toString()) ?? 'network'
   }
 
   #noteFailure (peer: PeerId, obstacle: Obstacle): void {
-    const id = peer.toString()
-    putLast(this.#obstacles, id, this.#init.isRefused?.(id) === true ? 'own refusal' : obstacle, MAX_MEMBERS)
+    putLast(this.#obstacles, peer.toString(), obstacle, MAX_MEMBERS)
   }
 
   isConnected (peer: PeerId): boolean {
@@ -200,7 +197,7 @@ export class Dialler {
       if (inbound !== undefined) return inbound
       this.#turns.run(async () => {
         isQueued = false
-        return this.#openTo(peer) ?? this.#dialPeer(peer)
+        return this.#connectionTo(peer) ?? this.#dialPeer(peer)
       }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
@@ -231,14 +228,6 @@ export class Dialler {
       const reason = refusalReason(err)
       throw reason === undefined ? withoutOwnAnswers(err, this.#init.self) : new HandshakeRefusedError(who.toString(), reason, err)
     }
-  }
-
-  /** The open connection to a peer, if any. @throws PeerUnreachableError when this node refuses the peer */
-  #openTo (peer: PeerId): Connection | undefined {
-    const id = peer.toString()
-    if (this.#init.isRefused?.(id) !== true) return this.#connectionTo(peer)
-    this.#noteFailure(peer, 'own refusal')
-    throw new PeerUnreachableError(id, 'it is refused for a while, for what it sent')
   }
 
   #connectionTo (peer: PeerId): Connection | undefined {

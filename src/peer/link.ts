@@ -5,7 +5,6 @@ import { within } from '../clock.js'
 import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf } from '../errors.js'
 import { LeakyCount } from '../limits.js'
-import { RATES } from '../wire/messages.js'
 import { isRefusal } from '../libp2p/error-texts.js'
 import { sendShortly } from '../libp2p/short-cut.js'
 import { saveWindowUpdates } from '../libp2p/yamux.js'
@@ -36,8 +35,8 @@ export interface LinkEvents {
   onFailed: (since: number, isRefused: boolean) => void
   /** The peer's node runs, and takes no streams for requests. */
   onUnserved: (err: Error) => void
-  /** The stream has ended. @param contactAt - when its newest answered request was sent @param via - the member that relayed it */
-  onEnd: (reason: Error, contactAt: number | undefined, via: string | undefined) => void
+  /** The stream has ended. @param contactAt - when its newest answered request was sent */
+  onEnd: (reason: Error, contactAt: number | undefined) => void
   /** The peer was silent for too long; its stream is closed. */
   onSilence: (err: Error) => void
   /** The peer has been silent for a second on a direct connection. */
@@ -45,10 +44,11 @@ export interface LinkEvents {
 }
 
 /**
- * This node opens at most this fraction of the streams that RATES allows. A peer that does not count this node as a member ends each stream at the
- * next removal. If this node used up the whole rate, the peer would take it for an offender, and refuse it.
+ * How many streams this node opens to one peer: in a burst, and per second after that. A peer that does not count this
+ * node as a member ends each stream at the next removal, and a member of version 0.1 refuses a peer that opens more
+ * than four times as many.
  */
-const SHARE = 0.25
+const OPENINGS = { burst: 32, perSecond: 2.5 }
 
 type State =
   | { name: 'opening', requester: Promise<Requester>, waiting: number, giveUp: (reason: Error) => void }
@@ -66,7 +66,7 @@ export class Link {
   readonly #events: LinkEvents
   #state: State | undefined
   /** Streams that were opened lately. */
-  readonly #opened = new LeakyCount(SHARE * RATES.streams.perSecond)
+  readonly #opened = new LeakyCount(OPENINGS.perSecond)
   /** Set while a peer that was given up is tried all the same. */
   #reaching: Promise<Requester> | undefined
   /** How often this node has found that a connection to the peer works. */
@@ -135,7 +135,7 @@ export class Link {
   }
 
   get #mayOpenNone (): boolean {
-    return this.#opened.left(this.#settings.clock.now()) >= SHARE * RATES.streams.burst
+    return this.#opened.left(this.#settings.clock.now()) >= OPENINGS.burst
   }
 
   #endedTooMany (): PeerUnreachableError {
@@ -258,7 +258,7 @@ export class Link {
         log('stream to %s closed - %e', peer, err)
         const isCurrent = this.open === requester
         if (isCurrent) this.open = this.via = undefined
-        this.#events.onEnd(err, requester.contactAt, via)
+        this.#events.onEnd(err, requester.contactAt)
         // a peer that was silent for so long will not answer on another stream either, unless it was the member in the middle that was silent
         if (isCurrent && via === undefined && err.name === 'TimeoutError') this.#events.onSilence(err)
       }

@@ -7,7 +7,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_TABLE_STREAMS } from '../constants.js'
 import { parseRecord } from '../membership/member-record.js'
 import { isPeerIdText } from './addresses.js'
-import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../errors.js'
+import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
 import { untilAborted } from '../flight/abort-signal.js'
 import { cutOffAt, messagesOf, sendBytes } from './streams.js'
 import type { MemberRecord } from '../membership/member-record.js'
@@ -125,7 +125,7 @@ export class TableExchange {
   }
 
   async start (): Promise<void> {
-    await this.#init.registrar.handle(this.#init.protocol, this.#onStream, { maxInboundStreams: 32, maxOutboundStreams: 32 })
+    await this.#init.registrar.handle(this.#init.protocol, this.#onStream, { maxInboundStreams: MAX_TABLE_STREAMS, maxOutboundStreams: 32 })
   }
 
   async stop (): Promise<void> {
@@ -172,7 +172,7 @@ export class TableExchange {
         return records[0] as MemberRecord
       })
     } catch (err) {
-      this.#init.network.peer(peer).noteViolation(err)
+      this.#init.network.peer(peer).logViolation(err)
       throw err
     } finally {
       // the timeout still fires after an answer
@@ -200,26 +200,17 @@ export class TableExchange {
   readonly #onStream: StreamHandler = async (stream, connection) => {
     const { network, log, beforeTelling, onRecords } = this.#init
     const peer = connection.remotePeer
-    const from = network.peer(peer)
-    const { account } = from
-    if (!from.grants('tables') || account.tables >= MAX_TABLE_STREAMS) {
-      stream.abort(new OverloadedError(`${account.tables} streams for tables are open`))
-      return
-    }
-    account.tables++
     try {
       await cutOffAt(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {
-        const records = await readRecords(recordsOf(stream), peer, () => { account.spend('records') })
+        const records = await readRecords(recordsOf(stream), peer)
         await beforeTelling(peer)
         onRecords(peer, records)
         await this.#sendRecords(stream)
       })
     } catch (err) {
-      from.noteViolation(err)
+      network.peer(peer).logViolation(err)
       // a stream that was closed ends its source with an event, not an error
       log('table exchange with %p failed - %e', peer, err instanceof Error ? err : new ConnectionLostError('the peer closed the stream'))
-    } finally {
-      account.tables--
     }
   }
 }
@@ -228,17 +219,15 @@ function recordsOf (stream: Stream): AsyncGenerator<Uint8ArrayList> {
   return messagesOf(stream, { maxDataLength: MAX_RECORD_BYTES, maxWaiting: MAX_WAITING_BYTES })
 }
 
-/** @param onRecord - called before each record is decoded, which costs more than sending one. When it throws, the rest is not decoded. */
-async function readRecords (source: AsyncGenerator<Uint8ArrayList>, peer: PeerId, onRecord?: () => void): Promise<MemberRecord[]> {
+async function readRecords (source: AsyncGenerator<Uint8ArrayList>, peer: PeerId): Promise<MemberRecord[]> {
   const records: MemberRecord[] = []
   for await (const bytes of source) {
-    onRecord?.()
     const record = decodeRecord(bytes.subarray())
     if (record === undefined) throw new ProtocolViolationError(`record ${records.length} of the table is no member record`)
     if (records.push(record) > MAX_MEMBERS) throw new ProtocolViolationError(`a table of more than ${MAX_MEMBERS} members`)
   }
   const [first] = records
-  // no offence: the peer may have died before it sent anything
+  // no violation: the peer may have died before it sent anything
   if (first === undefined) throw new ConnectionLostError('the peer closed the stream before its table had come')
   if (first.id !== peer.toString()) throw new ProtocolViolationError(`expected a table that begins with the record of ${peer.toString()}, got that of ${first.id}`)
   return records

@@ -5,8 +5,8 @@ import { LARGE_TEST_TIME, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS, MAX_SMALL_BYTES 
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { peerIdOf } from './addresses.js'
 import { Rooms } from '../wire/rooms.js'
-import { FairTurns } from './fair-turns.js'
-import { Offences, Account } from './account.js'
+import { FairTurns, Share } from './fair-turns.js'
+import { Lane } from './lane.js'
 import { within } from '../clock.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { sendShortly } from '../libp2p/short-cut.js'
@@ -18,23 +18,22 @@ import { Relay } from './relay.js'
 import { LargePacketsLostError } from './port.js'
 import { Ways } from './ways.js'
 import { Reach } from '../membership/reach.js'
-import { UnreadError } from './outbox.js'
 import { ValueRequest } from './requester.js'
 import { Responder } from './responder.js'
 import type { LinkSettings } from './link.js'
 import type { Dialler } from './dialler.js'
 import type { ReachInit } from '../membership/reach.js'
-import type { OffencesInit } from './account.js'
+import type { Lanes } from './lane.js'
 import type { Others, CallOptions, FetchOptions, Other, Receiver } from './port.js'
 import type { Lease } from '../cache/lease.js'
 import type { Ask, Value } from '../wire/ask.js'
-import type { Message, Probed, RateName } from '../wire/messages.js'
+import type { Message, Probed } from '../wire/messages.js'
 import type { Answerers } from './responder.js'
 import type { Requester, OrFailure } from './requester.js'
 import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Pick<OffencesInit, 'onRefused' | 'onReadmitted'>, Partial<Pick<ReachInit, 'others' | 'random' | 'onApart'>> {
+export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Partial<Pick<ReachInit, 'others' | 'random' | 'onApart'>> {
   /** Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See wire/frames.ts. */
   protocols: string[]
   /** The protocol by which members relay streams for each other. @default no relaying */
@@ -58,7 +57,6 @@ export class Network implements Others {
   readonly #peers = new Map<string, Peer>()
   /** Peers that have a stream to or from this node, or a lease that it granted. Some may have neither any more. */
   readonly #inTouch = new Set<Peer>()
-  readonly #offences: Offences
   readonly #settings: PeerSettings
   /** The number of peers at which #forget runs next. */
   #limit = FEW
@@ -66,27 +64,16 @@ export class Network implements Others {
 
   constructor (init: NetworkInit) {
     this.#init = init
-    const { clock, log, dialler, protocols, onRefused, onReadmitted } = init
+    const { clock, log, dialler, protocols } = init
     this.turns = new FairTurns(clock)
     this.reach = this.#newReach()
     this.#relay = this.#newRelay()
-    this.#offences = new Offences({
-      clock,
-      log: (format, ...args) => { log.error(format, ...args) },
-      onRefused: id => {
-        // a refused peer is not to be reached through a relay either
-        this.reach.forget(id)
-        onRefused(id)
-      },
-      onReadmitted
-    })
     const isStarted = (): boolean => this.#isStarted
     this.#settings = {
       ...init,
       ways: new Ways({ protocols, dialler, reach: this.reach, relay: this.#relay, peerId: id => this.peer(id).peerId, clock, log }),
       rooms: new Rooms(clock),
       turns: this.turns,
-      offences: this.#offences,
       onConnected: id => { this.reach.forget(id) },
       onStream: peer => { this.#inTouch.add(peer) },
       get isStarted () { return isStarted() }
@@ -178,11 +165,10 @@ export class Network implements Others {
       registrar,
       clock,
       log,
-      isWelcome: id => !this.#offences.isRefused(id) && isWelcome(id),
-      mayPass: peer => this.peer(peer).grants('relayed'),
+      isWelcome,
       accept: (peer, stream, via) => {
         this.reach.lead(peer.toString(), via)
-        this.peer(peer).accept(stream, via)
+        this.peer(peer).accept(stream)
       }
     })
   }
@@ -205,12 +191,6 @@ export class Network implements Others {
     for (const peer of this.#lately()) peer.endLeases(reason)
   }
 
-  /** Forgets the offences and accounts of all peers. Called when the node stops. */
-  forgive (): void {
-    this.#offences.clear()
-    for (const peer of this.#peers.values()) peer.forgive()
-  }
-
   #add (id: string, who: string | PeerId): Peer {
     if (this.#peers.size >= this.#limit) this.#forget()
     const peer = new Peer(id, typeof who === 'string' ? peerIdOf(who) : who, this.#settings)
@@ -224,8 +204,8 @@ export class Network implements Others {
   }
 
   /**
-   * Forgets peers that have no stream, lease or spent allowance. Of those that were ever heard, the MAX_MEMBERS heard last stay: when one
-   * of them comes back, this node has to know for how long it may have missed removals. Offences are remembered separately, see account.ts.
+   * Forgets peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when one
+   * of them comes back, this node has to know for how long it may have missed removals.
    */
   #forget (): void {
     // this call drops silent peers from #inTouch; otherwise only a removal does, and there may never be one
@@ -246,7 +226,7 @@ export class Network implements Others {
   }
 }
 
-// One other process: the streams between it and this node, the contact that they prove, and what it may ask for. The only way to talk to it.
+// One other process: the streams between it and this node, and the contact that they prove. The only way to talk to it.
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 const CLOSING_TIME = 200
@@ -259,7 +239,6 @@ export interface PeerSettings extends LinkSettings {
   onPeer: (id: string) => Promise<void>
   /** The same as {@link Network.turns}. */
   turns: FairTurns
-  offences: Offences
   /** Called when a connection to a peer has opened. */
   onConnected: (id: string) => void
   /** Called when a stream from or to the peer has opened. */
@@ -277,9 +256,8 @@ export class Peer implements Other {
   readonly #link: Link
   /** The streams on which the peer asks this node, the oldest first. */
   readonly #responders = new Set<Responder>()
-  /** Those that come through another member. */
-  readonly #relayed = new WeakSet<Responder>()
-  #account: Account | undefined
+  readonly #lanes: Lanes = { requests: new Lane(), removals: new Lane() }
+  readonly #share = new Share()
   /** Calls of {@link touch} that wait for an answer. */
   #touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
@@ -309,10 +287,10 @@ export class Peer implements Other {
       },
       onFailed: (since, isRefused) => { this.#tried(since, isRefused) },
       onUnserved: err => { if (this.#leaving !== undefined) this.ended(err) },
-      onEnd: (reason, contactAt, via) => {
+      onEnd: (reason, contactAt) => {
         // see lastContact
         if (contactAt !== undefined && this.#activeAt !== -Infinity) this.#heard(contactAt)
-        this.#noteEnd(reason, via)
+        this.logViolation(reason)
       },
       onSilence: err => { this.cutOff(err) },
       onSilent: () => { settings.onSilent?.(this) }
@@ -603,12 +581,8 @@ export class Peer implements Other {
 
   // ---- answering the peer ----
 
-  /** The peer has opened a stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
-  accept (stream: Stream, via?: string): void {
-    if (!this.grants('streams')) {
-      stream.abort(new ProtocolViolationError('it opened too many streams'))
-      return
-    }
+  /** The peer has opened a stream for requests. */
+  accept (stream: Stream): void {
     // the stream was lost while libp2p set it up, so no close event will come
     if (stream.status !== 'open') return
     const contactBefore = this.lastContact
@@ -619,7 +593,8 @@ export class Peer implements Other {
     const responder: Responder = new Responder({
       stream,
       peer: this.id,
-      account: this.account,
+      lanes: this.#lanes,
+      share: this.#share,
       answers,
       clock,
       ready: onPeer(this.id),
@@ -627,73 +602,28 @@ export class Peer implements Other {
       rooms,
       turns,
       checkSize: bytes => { this.#checkSize(bytes) },
-      onClose: reason => { this.#ended(responder, reason, via) }
+      onClose: reason => { this.#ended(responder, reason) }
     })
     this.#responders.add(responder)
     onStream(this)
-    if (via !== undefined) this.#relayed.add(responder)
     if (this.#responders.size <= MAX_PEER_STREAMS) return
     // the oldest stream is the likeliest to be on a connection that has died unnoticed
     const [oldest] = this.#responders
-    // the peer may have ended a relayed stream long ago: on another way, its next streams overtake that news
-    const Reason = [...this.#responders].some(each => this.#relayed.has(each)) ? ConnectionLostError : ProtocolViolationError
-    oldest?.close(new Reason(`more than ${MAX_PEER_STREAMS} streams for requests`))
+    oldest?.close(new ConnectionLostError(`more than ${MAX_PEER_STREAMS} streams for requests`))
   }
 
   /** Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it, and counts on being told of removals. */
-  #ended (responder: Responder, reason: Error, via: string | undefined): void {
-    this.#noteEnd(reason, via)
+  #ended (responder: Responder, reason: Error): void {
+    this.logViolation(reason)
     const { activeAt, caughtUpAt } = responder
     this.#heard(activeAt)
     this.#countedAt = Math.max(this.#countedAt, activeAt, caughtUpAt)
     this.#responders.delete(responder)
   }
 
-  // ---- limits and offences ----
-
-  /** What the peer has under way here, and what it may still ask for. */
-  get account (): Account {
-    this.#account ??= new Account(this.#settings.clock)
-    return this.#account
-  }
-
-  /** This node refuses the peer for a while, because it broke the rules. */
-  get isRefused (): boolean {
-    return this.#settings.offences.isRefused(this.id)
-  }
-
-  /** Spends one unit of a rate. Returns false if the peer is refused or exceeds the rate; exceeding it is an offence. */
-  grants (rate: RateName): boolean {
-    if (this.isRefused) return false
-    try {
-      this.account.spend(rate)
-      return true
-    } catch (err) {
-      this.noteViolation(err)
-      return false
-    }
-  }
-
-  /** Counts an offence: the peer did what no honest peer does. @param what - for the log */
-  offend (what: string): void {
-    this.#settings.offences.note(this.id, what)
-  }
-
-  /** Counts an error as an offence if the peer is at fault. If the peer only may be, the error is just logged. */
-  noteViolation (err: unknown): void {
-    if (err instanceof ProtocolViolationError) this.offend(err.message)
-    else if (err instanceof UnreadError) this.#settings.offences.remark(this.id, err.message)
-  }
-
-  /** A violation on a relayed stream may be the relay's fault, so it counts against neither member. */
-  #noteEnd (reason: Error, via: string | undefined): void {
-    if (via === undefined) this.noteViolation(reason)
-    else if (reason instanceof ProtocolViolationError) this.#settings.offences.remark(this.id, `${reason.message}, through ${via}`)
-  }
-
-  /** Drops the peer's account. Called when the node has stopped. */
-  forgive (): void {
-    this.#account = undefined
+  /** Logs an error that has ended a stream or a connection, if the peer broke the protocol. */
+  logViolation (err: unknown): void {
+    if (err instanceof ProtocolViolationError) this.#settings.log.error('cutting off %s: %s', this.id, err.message)
   }
 
   // ---- forgetting the peer ----
@@ -701,7 +631,6 @@ export class Peer implements Other {
   /** {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still matters, such as a stream or a lease. */
   get silentSince (): number | undefined {
     if (!this.#link.isIdle || this.#responders.size > 0 || this.toldUntil > this.#settings.clock.now()) return undefined
-    if (this.#account?.isIdle === true) this.#account = undefined
-    return this.#account === undefined && !this.isNarrow ? this.#heardAt : undefined
+    return this.isNarrow ? undefined : this.#heardAt
   }
 }

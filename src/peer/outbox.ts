@@ -11,9 +11,6 @@ import type { Stream } from '@libp2p/interface'
 /** How long the other side may read nothing while something waits for it. */
 export interface Patience { readonly clock: Clock, readonly ms: number }
 
-/** The other side has read nothing for too long. It may be frozen, so that is no offence. */
-export class UnreadError extends ConnectionLostError {}
-
 export interface OutboxInit {
   /** Room for large values, shared by all streams of the node. */
   room?: Room | undefined
@@ -131,7 +128,7 @@ export class Outbox {
     this.#timer = clock.setTimeout(() => {
       this.#timer = undefined
       if (!this.#isBlocked) return
-      if (this.unreadFor() >= ms) this.#onFailure(new UnreadError(`the peer has read nothing for ${ms} ms`))
+      if (this.unreadFor() >= ms) this.#onFailure(new ConnectionLostError(`the peer has read nothing for ${ms} ms`))
       else this.#watch()
     }, ms - this.unreadFor())
   }

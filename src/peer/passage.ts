@@ -8,7 +8,7 @@
 //    that others can supply, for a while. What has to arrive, such as removals, goes in small packets. Then step 3 is repeated, each time after twice as long.
 
 import { LARGE_TEST_TIME } from '../constants.js'
-import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
+import { ConnectionLostError } from '../errors.js'
 import { pause } from '../clock.js'
 import { sendSmall, waitingOn } from '../libp2p/small-packets.js'
 import { hangUp } from '../libp2p/yamux.js'
@@ -188,7 +188,6 @@ export class Passage {
     const { remotePeer } = connection
     const peer = this.#init.network.peer(remotePeer)
     try {
-      if (!peer.grants('streams')) throw new ProtocolViolationError('it opened too many streams')
       await cutOffAt(stream, AbortSignal.timeout(PATIENCE), async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
           if (message.byteLength === LARGE.byteLength) this.#tests.add(connection)

@@ -17,8 +17,6 @@ export interface RelayInit {
   protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isConnected'>
   registrar: Pick<Registrar, 'handle' | 'unhandle'>
-  /** Whether a peer may open one more relayed stream, through this node or to it. */
-  mayPass: (peer: PeerId) => boolean
   /** Whether this node talks to a peer that comes through another one. */
   isWelcome: (id: string) => boolean
   /** A peer has opened a stream for requests. */
@@ -70,9 +68,8 @@ export class Relay {
   }
 
   readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
-    const { clock, log, mayPass } = this.#init
+    const { clock, log } = this.#init
     try {
-      if (!mayPass(remotePeer)) throw new ProtocolViolationError('it opened too many streams')
       const request = await within(clock, OPENED_WITHIN, readText(stream), () => { throw new ConnectionLostError('it did not say whom the stream is for') })
       const [word, id = ''] = request.split(' ')
       const peer = parsePeerId(id)

@@ -2,8 +2,8 @@
 
 import { AbortError } from '@libp2p/interface'
 import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, REJOIN_TIME, UNREAD_PATIENCE } from '../constants.js'
-import { GroupNotFoundError, ProtocolViolationError, messageOf, OverloadedError } from '../errors.js'
-import { FrameType, idOf, readBare, readGet, readTrace, typeOf, MAX_UNCUT_BYTES, Status, idAfter } from '../wire/frames.js'
+import { GroupNotFoundError, ProtocolViolationError, messageOf } from '../errors.js'
+import { FrameType, idOf, readBare, readGet, readTrace, typeOf, Status, idAfter } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { FairTurns, LOAD_CHARGE, Inlet } from './fair-turns.js'
@@ -15,8 +15,8 @@ import { toKeep } from '../wire/ask.js'
 import { SERVE, traced } from '../tracing.js'
 import type { Clock } from '../clock.js'
 import type { Rooms } from '../wire/rooms.js'
-import type { Account, Lane } from './account.js'
-import type { Rest } from './fair-turns.js'
+import type { Lane, Lanes } from './lane.js'
+import type { Rest, Share } from './fair-turns.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value, ServedValue } from '../wire/ask.js'
@@ -28,7 +28,8 @@ export interface ResponderInit {
   /** The peer id of the other end. */
   peer: string
   /** What the peer has under way on all its streams. */
-  account: Account
+  lanes: Lanes
+  share: Share
   answers: Answerers
   clock: Clock
   /** GETs wait until this resolves; other requests do not, but see {@link Message.early}. When it rejects the stream is aborted. Absent = ready at once. */
@@ -52,11 +53,10 @@ export class Responder {
   readonly #stream: Stream
   readonly #answers: Answerers
   readonly #clock: Clock
-  readonly #account: Account
+  readonly #lanes: Lanes
   readonly #outbox: Outbox
   readonly #inlet: Inlet
   readonly #onClose: (reason: Error) => void
-  readonly #leaveQueue: () => void
   readonly #replies: Replies
   readonly #gets: ServedGets
   readonly #turns: FairTurns
@@ -68,14 +68,14 @@ export class Responder {
   #caughtUpAt = -Infinity
   #isClosed = false
 
-  constructor ({ stream, peer, account, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(clock), checkSize, onClose }: ResponderInit) {
+  constructor ({ stream, peer, lanes, share, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(clock), checkSize, onClose }: ResponderInit) {
     this.#stream = stream
     this.peer = peer
     this.#answers = answers
     this.#clock = clock
     this.openedAt = clock.now()
     this.#contactBefore = contactBefore
-    this.#account = account
+    this.#lanes = lanes
     this.#turns = turns
     this.#onClose = onClose
     this.#outbox = new Outbox(stream, {
@@ -85,9 +85,8 @@ export class Responder {
       onSent: () => { this.#touch() },
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
-    this.#replies = new Replies(this.#outbox, account, checkSize)
-    this.#gets = new ServedGets({ peer, account, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
-    this.#leaveQueue = account.addQueue(() => this.#outbox.frames.longBytes)
+    this.#replies = new Replies(this.#outbox, checkSize)
+    this.#gets = new ServedGets({ peer, lane: lanes.requests, share, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
     this.#ready = ready
     ready?.then(() => {
       this.#ready = undefined
@@ -96,7 +95,7 @@ export class Responder {
     this.#inlet = new Inlet({
       stream,
       turns,
-      share: account.share,
+      share,
       arrivals: rooms?.incoming,
       onMessage: () => { this.#touch() },
       onFrame: frame => this.#onFrame(frame),
@@ -140,7 +139,6 @@ export class Responder {
     this.#inlet.close()
     this.#replies.close()
     this.#outbox.close()
-    this.#leaveQueue()
     this.#stream.abort(reason)
     this.#onClose(reason)
   }
@@ -173,7 +171,6 @@ export class Responder {
         break
       case FrameType.cancel:
         readBare(frame)
-        this.#account.spend('cancels')
         this.#gets.cancel(id)
         break
       default:
@@ -186,35 +183,27 @@ export class Responder {
     const answerer = this.#answers.to(typeOf(frame))
     if (answerer === undefined) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where a request belongs`)
     const { message, handle } = answerer
-    const { lane, rate } = message
+    const { lane } = message
     const asked = readFrame(message, frame)
     const question = message.type === CATCH_UP.type ? this.#apartFor(asked as number) : asked
-    const cost = message.cost?.(question, frame.length) ?? 1
-    if (rate !== undefined && cost > 0) this.#account.spend(rate, cost)
     if (message.type === CATCH_UP.type) this.#caughtUpAt = this.#clock.now()
     const write = (answer: unknown): void => { writeFrame(this.#outbox.frames, id, message.answer, answer) }
     const work = (): unknown => this.#ready !== undefined && message.early !== undefined ? message.early(question) : handle(this.peer, question, this)
-    this.#replies.answer(lane === undefined ? undefined : this.#account[lane], id, frame.length, work, write)
+    this.#replies.answer(lane === undefined ? undefined : this.#lanes[lane], id, frame.length, work, write)
     this.#turns.lookNext()
   }
 }
 
 // Writes the replies to one stream's requests: answers, at once or later, and refusals when there is no room.
 
-/** A refused request counts once, and once more per this many bytes, for the cost of reading them. A peer may send MAX_SERVED_BYTES once more without offending. */
-const REFUSED_BYTES = 4_096
-
 export class Replies {
   readonly #outbox: Pick<Outbox, 'frames' | 'flushSettled'>
-  readonly #account: Pick<Account, 'spend' | 'checkLong'>
   readonly #checkSize: (bytes: number) => void
   #isClosed = false
 
-  /** @param account - what the peer has under way on all its streams */
-  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, account: Pick<Account, 'spend' | 'checkLong'>, checkSize = (_bytes: number): void => {}) {
+  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, checkSize = (_bytes: number): void => {}) {
     this.#checkSize = checkSize
     this.#outbox = outbox
-    this.#account = account
   }
 
   /** Answers that are not ready yet are never written. */
@@ -245,24 +234,22 @@ export class Replies {
     })
   }
 
-  /** Refuses a request if the lane is full. @returns whether it did @throws ProtocolViolationError after too many refusals */
+  /** Refuses a request if the lane is full. @returns whether it did */
   refuseIfFull (lane: Lane, id: number, bytes: number): boolean {
     const refusal = lane.refusal(bytes)
     if (refusal === undefined) return false
-    if (lane.isOwn) this.#account.spend('refusals', 1 + Math.floor(bytes / REFUSED_BYTES))
     this.#outbox.frames.failed(id, Status.overloaded, refusal)
     return true
   }
 
   /** @throws OverloadedError when too much waits for the peer; see {@link ResponderInit.checkSize} */
-  value (id: number, group: string, value: Value | undefined): void {
+  value (id: number, value: Value | undefined): void {
     const { frames } = this.#outbox
     if (value === undefined) {
       frames.bare(FrameType.miss, id)
       return
     }
     this.#checkSize(value.bytes.byteLength)
-    if (value.bytes.byteLength > MAX_UNCUT_BYTES) this.#account.checkLong(group, value.bytes.byteLength)
     frames.value(id, value)
   }
 
@@ -278,7 +265,8 @@ export class Replies {
 export interface ServedGetsInit {
   /** The peer id of the other end. */
   peer: string
-  account: Account
+  lane: Lane
+  share: Share
   answers: Answerers
   clock: Clock
   turns: FairTurns
@@ -341,18 +329,16 @@ export class ServedGets {
 
   #get (id: number, key: string, question: SharedQuestion): void {
     if (this.#callers.size > 0 && this.#callers.has(id)) throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
-    const { account, replies, turns } = this.#init
+    const { lane, replies, turns } = this.#init
     const caller = new Caller()
-    if (account.requests.open > 0 && replies.refuseIfFull(account.requests, id, key.length)) return
-    const reason = account.leftOut.size === 0 ? undefined : account.whyNotToLoad(question.group)
-    if (reason !== undefined) caller.abort(new OverloadedError(reason))
+    if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return
     try {
       const value = this.#isReady ? this.#ask(key, question, caller) : this.#askWhenReady(key, question, caller)
-      if (!(value instanceof Promise)) replies.value(id, question.group, value)
+      if (!(value instanceof Promise)) replies.value(id, value)
       else {
         turns.charge(LOAD_CHARGE)
         this.#callers.set(id, caller)
-        replies.answerLater(account.requests, id, key.length, value, value => { replies.value(id, question.group, value) }, () => { this.#callers.delete(id) })
+        replies.answerLater(lane, id, key.length, value, value => { replies.value(id, value) }, () => { this.#callers.delete(id) })
       }
     } catch (err) {
       replies.fail(id, err)
@@ -371,13 +357,13 @@ export class ServedGets {
 
   /** Releases the GETs that waited. There may be thousands, so they run in the peer's turns, as if they came now. */
   #beReady (): void {
-    const { turns, account } = this.#init
+    const { turns, share } = this.#init
     this.#isReady = true
     const early = this.#early
     this.#early = []
     if (early.length === 0) return
     let next = 0
-    turns.wait(account.share, () => {
+    turns.wait(share, () => {
       do {
         early[next++]?.()
         turns.charge(LOAD_CHARGE)

@@ -1,18 +1,17 @@
-// Declares each kind of request between members: how it is written, read and answered, and what it costs the member that is asked.
+// Declares each kind of request between members: how it is written, read and answered.
 // Only GET, with CANCEL and TRACE, is in frames.ts instead: it is most of the traffic, and its path creates no promise.
 //
 // To add a kind: 1. declare it here; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
 // 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
 
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
-import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_MEMBERS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
+import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { stringsOf } from '../tables/ascii-keys.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from './figures.js'
 import { COPY_LIMIT } from './frame-writer.js'
 import { FoundValues, nothingFound } from './found-values.js'
 import { FieldReader, FieldWriter, HEAD_BYTES, MAX_UNCUT_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, typeOf } from './frames.js'
-import { BYTES_PER_COST, removalCost } from './removal.js'
 import type { Lease } from '../cache/lease.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { KeyList } from '../tables/ascii-keys.js'
@@ -20,38 +19,6 @@ import type { Figures, FiguresQuestion } from './figures.js'
 import type { FrameWriter } from './frame-writer.js'
 import type { PackedValues } from './packed-values.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from './removal.js'
-
-/** A rate limit: `burst` at once, then `perSecond` more each second. No honest peer comes near it. */
-export interface Rate { readonly burst: number, readonly perSecond: number, readonly what: string }
-
-/** Limits on actions that cost the receiver, or other members, more than they cost the sender. */
-export const RATES = {
-  /** Counts a peer's own removals, not those that it may be forwarding. Higher than a process can reach, so a bulk update never breaks it. A removal of many keys counts for more, and so does a long one: see removalCost. */
-  removals: { burst: 1_000_000, perSecond: 100_000, what: 'removals' },
-  /** A peer opens a stream only when it has none. */
-  streams: { burst: 128, perSecond: 10, what: 'streams for requests' },
-  /** A firewall may part two halves of a large cluster, and leave one member that reaches both. */
-  relayed: { burst: 1_000, perSecond: 50, what: 'streams through another member' },
-  /** A peer swaps one table per exchangeInterval, and a few more when members come and go. */
-  tables: { burst: 64, perSecond: 8, what: 'tables' },
-  /** Allows two whole tables of the largest possible cluster at once, then one of hundreds of members each second. */
-  records: { burst: 2 * MAX_MEMBERS, perSecond: 500, what: 'records in tables' },
-  /** A peer asks once per stream, and after a standstill. */
-  catchUps: { burst: 128, perSecond: 10, what: 'questions for missed removals' },
-  /** A peer sends a few per period while a member is silent, and one per member when many are lost at once. */
-  probes: { burst: 1_000, perSecond: 50, what: 'probes' },
-  pings: { burst: 1_000, perSecond: 200, what: 'pings' },
-  /** Questions about this node's values and running loads. They are cheap, and a peer sends at most one or two per call of its API. */
-  questions: { burst: 1_000_000, perSecond: 200_000, what: 'questions' },
-  /** A peer sends at most one per GET. */
-  cancels: { burst: 100_000, perSecond: 20_000, what: 'cancellations' },
-  /** An honest peer keeps to the limit of open requests by itself, but after losing its stream it may send them all again. */
-  refusals: { burst: 20_000, perSecond: 100, what: 'requests beyond those that may be open' },
-  /** Accusations against other members have a further limit per ten seconds, which depends on the number of members; see membership/verdicts.ts. */
-  news: { burst: 2_000, perSecond: 100, what: 'news' }
-} as const satisfies Record<string, Rate>
-
-export type RateName = keyof typeof RATES
 
 /** What travels in a frame behind its type and id. */
 export interface FrameBody<T> {
@@ -76,10 +43,6 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    * to remove some. @default none: it is answered at once
    */
   readonly lane?: 'requests' | 'removals'
-  /** The rate limit that the request counts against. @default nothing */
-  readonly rate?: RateName
-  /** How much of `rate` one request uses. @param bytes - the length of its frame @default 1 */
-  cost? (question: Question, bytes: number): number
   /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
   /** Sent also to a peer that was given up, for it may be back. */
@@ -153,9 +116,6 @@ export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   read: fields => ({ hop: readHop(fields), ...readAnnounced(fields) }),
   answer: DIGEST,
   lane: 'requests',
-  rate: 'removals',
-  // an owner may only be forwarding another member's removal, so it is not charged for that: its turn limits the cost
-  cost: ({ hop, removal }, bytes) => hop === 'owner' || removal.kind !== 'keys' ? removalCost(removal, bytes) : 0,
   subject: ({ removal: { group } }) => ({ group })
 }
 
@@ -185,8 +145,6 @@ export const SET: Message<Setting, number> = {
   },
   answer: DIGEST,
   lane: 'requests',
-  rate: 'removals',
-  cost: ({ hop }) => hop === 'owner' ? 1 : 0,
   mayBeLarge: ({ replacement }) => replacement.bytes.byteLength > MAX_SMALL_BYTES,
   subject: ({ replacement }) => replacement
 }
@@ -244,7 +202,6 @@ export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> =
   read: fields => ({ number: readTicket(fields), group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, id) => { fields.f64(id) }, readTicket),
   lane: 'requests',
-  rate: 'questions',
   subject: question => question
 }
 
@@ -274,7 +231,6 @@ export const SETTLE: Message<Settlement, boolean> = {
   },
   answer: WHETHER,
   lane: 'requests',
-  rate: 'removals',
   mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES,
   subject: ({ group }) => ({ group })
 }
@@ -293,7 +249,6 @@ export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, 
     if (!(age >= 0 && age < Infinity) || Object.is(age, -0)) throw new ProtocolViolationError(`a value of ${age} ms, expected 0 or more`)
     return { age, ttl }
   }),
-  rate: 'questions',
   subject: question => question
 }
 
@@ -337,7 +292,6 @@ export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
     fields.u16(places.length)
     for (const { group, key } of places) fields.shortText(group).text(key)
   }, fields => Array.from({ length: fields.u16() }, () => ({ group: fields.shortText(), key: fields.text() }))),
-  rate: 'questions',
   subject: question => question
 }
 
@@ -357,9 +311,6 @@ export const KEYS: Message<{ readonly group: string, readonly prefix: string, re
     return { next, keys: Array.from({ length: fields.u16() }, () => fields.text()) }
   }),
   lane: 'requests',
-  rate: 'questions',
-  // one page scans thousands of keys
-  cost: () => 100,
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
@@ -423,8 +374,6 @@ export const COPY: Message<Copies, Copied> = {
     for (const position of refused) fields.u16(position)
   }, fields => ({ bond: fields.f64(), isKept: readWhether(fields), hasOthers: readWhether(fields), refused: Array.from({ length: fields.u16() }, () => fields.u16()) })),
   lane: 'requests',
-  rate: 'removals',
-  cost: (_question, bytes) => 1 + bytes / BYTES_PER_COST,
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
@@ -465,9 +414,7 @@ export const DAY: Message<Uint8Array, void> = {
   type: 25,
   write: (fields, day) => { fields.longBytes(day) },
   read: fields => new Uint8Array(fields.longBytes()),
-  answer: DONE,
-  rate: 'questions',
-  cost: () => 100
+  answer: DONE
 }
 
 /** Tells a member that one which died is not coming back; see metrics/member-events.ts. */
@@ -476,8 +423,7 @@ export const DISMISS: Message<{ readonly name: string, readonly id: string }, vo
   type: 30,
   write: (fields, { name, id }) => { fields.shortText(name).shortText(id) },
   read: fields => ({ name: fields.shortText(), id: fields.shortText() }),
-  answer: DONE,
-  rate: 'questions'
+  answer: DONE
 }
 
 /** A longer absence is sent as this value: the answer is "everything" anyway. */
@@ -492,7 +438,6 @@ export const CATCH_UP: Message<number, Announced[] | 'all'> = {
   read: fields => fields.u32(),
   answer: MISSED,
   lane: 'removals',
-  rate: 'catchUps',
   isUrgent: true,
   reachesGivenUp: true
 }
@@ -503,7 +448,6 @@ export const PING: Message<void, void> = {
   write: () => {},
   read: () => {},
   answer: DONE,
-  rate: 'pings',
   isUrgent: true
 }
 
@@ -526,9 +470,6 @@ export const HELD: Message<{ readonly group: string, readonly ring: number, read
     return isSaid ? hashes : undefined
   }),
   lane: 'requests',
-  rate: 'questions',
-  // the peer scans all its values
-  cost: () => 100,
   subject: ({ group }) => ({ group })
 }
 
@@ -546,8 +487,7 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
   maxBytes: MAX_NAME_BYTES,
   write: (_fields, application) => Buffer.from(application),
   read: fields => fields.restAsText(),
-  answer: done<ClusterAge>(age => AGES.indexOf(age), code => AGES[code] ?? 'new'),
-  rate: 'tables'
+  answer: done<ClusterAge>(age => AGES.indexOf(age), code => AGES[code] ?? 'new')
 }
 
 /** A member that is about to stop sends its weight, and asks whether the peer will take its place. If so, it sends its values first. */
@@ -556,8 +496,7 @@ export const HEIR: Message<number, boolean> = {
   type: 29,
   write: (fields, weight) => { fields.f64(weight) },
   read: fields => fields.f64(),
-  answer: WHETHER,
-  rate: 'tables'
+  answer: WHETHER
 }
 
 /** Asks a peer to take the place of this stopping member, unless the peer has a place already. */
@@ -566,8 +505,7 @@ export const SUCCEED: Message<{ readonly name: string, readonly weight: number }
   type: 28,
   write: (fields, { name, weight }) => { fields.f64(weight).shortText(name) },
   read: fields => ({ weight: fields.f64(), name: fields.shortText() }),
-  answer: WHETHER,
-  rate: 'tables'
+  answer: WHETHER
 }
 
 /** Limit on a peer id as text. */
@@ -591,7 +529,6 @@ export const PROBE: Message<string, Probed> = {
   },
   answer: done<Probed>(said => PROBED.indexOf(said), code => PROBED[code] ?? 'silent'),
   lane: 'removals',
-  rate: 'probes',
   isUrgent: true,
   reachesGivenUp: true
 }

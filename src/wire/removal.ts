@@ -55,14 +55,3 @@ export interface Replacement {
   /** As {@link Value.format}. */
   readonly format: string
 }
-
-/** What a removal costs the members that are told of it, in removals of one short key. @param bytes - the length of its frame */
-export function removalCost (removal: Removal, bytes: number): number {
-  const named = removal.kind === 'keys' ? removal.keys.length / KEYS_PER_COST : WIDE_COST
-  return 1 + named + bytes / BYTES_PER_COST
-}
-
-const KEYS_PER_COST = 4
-export const BYTES_PER_COST = 1024
-/** The cost of removing a tag or a whole group, which may touch all that a member holds. */
-const WIDE_COST = 1_000

@@ -178,7 +178,6 @@ describe('bad input', () => {
         () => 'nonsense', () => JSON.stringify({ id: 'x' }), () => JSON.stringify(recordOf(victim)), offender => JSON.stringify({ ...recordOf(offender), weight: -1 })
       ]
       for (const recordFor of records) {
-        // another one each time: the third offence would have it refused
         const offender = await startNode({ cluster: 'another' })
         const record = recordFor(offender)
         const stream = await offender.libp2p.dialProtocol(victim.multiaddrs, '/groupcache/default/members/1.0.0')

@@ -10,7 +10,6 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { Offences } from '../../src/peer/account.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
@@ -141,18 +140,6 @@ describe('the choice of a protocol', () => {
   }
 
   describe('with a node of plain libp2p', () => {
-    const offences: string[] = []
-    let undo = (): void => {}
-
-    beforeEach(() => {
-      undo = patch(Offences, 'note', () => (_id, what) => { offences.push(what) })
-    })
-
-    afterEach(() => {
-      undo()
-      expect(offences.splice(0)).to.deep.equal([])
-    })
-
     for (const [how, onSecured] of [['within the handshake', undefined], ['behind the handshake', () => {}]] as const) {
       it(`goes on as ever where the multiplexer is chosen ${how}`, async () => {
         for (const dials of ['it', 'the member'] as const) {

@@ -7,9 +7,9 @@ export interface Attack {
   readonly name: string
   /** Bytes that the victim's memory may grow by, and the limit that they follow from. */
   readonly mayHold: { readonly bytes: number, readonly because: string }
-  /** What the victim's log says of it; undefined = it is no offence, but work within what a member may ask for. */
+  /** What the victim's log says of it; undefined = it breaks no rule of the protocol. */
   readonly isLogged?: RegExp
-  /** Whether the offender is cut off. @default where it is logged */
+  /** Whether the attacker loses a stream or a connection. @default where it is logged */
   readonly isCutOff?: boolean
   /** Milliseconds of attack, where one second at a time is not enough to be noticed. */
   readonly ms?: number

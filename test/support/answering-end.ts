@@ -1,7 +1,8 @@
 // A responder on a stream and a clock of the test's own.
 
 import { ProtocolViolationError } from '../../src/errors.js'
-import { Account } from '../../src/peer/account.js'
+import { Share } from '../../src/peer/fair-turns.js'
+import { Lane } from '../../src/peer/lane.js'
 import { Answerers, Responder } from '../../src/peer/responder.js'
 import { CATCH_UP, FORGET, PROBE, REMOVE, SET } from '../../src/wire/messages.js'
 import { plain } from './asking-end.js'
@@ -57,12 +58,12 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
 export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
   const log = fakeLog()
   let closed = 0
-  const account = new Account(clock)
   const answers = handler instanceof Answerers ? handler : answersOf(handler)
   const responder = new Responder({
     stream: stream.stream,
     peer: 'far',
-    account,
+    lanes: { requests: new Lane(), removals: new Lane() },
+    share: new Share(),
     answers,
     clock,
     turns,

@@ -71,8 +71,6 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
         },
         answers,
         onPeer: id => made.onPeer(id),
-        onRefused: () => {},
-        onReadmitted: () => {},
         clock,
         log: fakeLog()
       })
@@ -93,8 +91,6 @@ export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Networ
     registrar: { handle: async () => {}, unhandle: async () => {} },
     answers: answersOf(),
     onPeer: async () => {},
-    onRefused: () => {},
-    onReadmitted: () => {},
     clock: new FakeClock(),
     log: fakeLog(),
     ...init

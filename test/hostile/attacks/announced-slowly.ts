@@ -8,7 +8,7 @@ const CHUNK = 256 * 1024
 export const announcedSlowly: Attack = {
   name: '4 GiB announced to the multiplexer, and fed',
   mayHold: { bytes: 128 * MIB, because: 'STREAM_BYTES, and what is on its way' },
-  isLogged: /cutting off|refusing/,
+  isLogged: /cutting off/,
   isCutOff: true,
   run: async target => {
     while (!target.isOver) {

@@ -48,7 +48,7 @@ export const badOwners: Attack[] = [
   }),
   badOwner('an owner that answers with the wrong types', { bytes: 96 * MIB, because: 'nothing is held' }, (stream, id) => {
     send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
-  }, { isLogged: /cutting off|refusing/ }),
+  }, { isLogged: /cutting off/ }),
   badOwner('an owner that never answers', { bytes: 96 * MIB, because: 'as many as the callers have gets open' }, () => {}, { ms: 30_000 }),
   badOwner('an owner that answers after 9 s', { bytes: 96 * MIB, because: 'as many as the callers have gets open' }, (stream, id, isOver) => {
     setTimeout(() => { if (!isOver()) send(stream, bytesOf(frames => { frames.bare(FrameType.miss, id) })) }, 9_000)

@@ -13,7 +13,7 @@ const connections: Attack = {
   name: 'connections without end',
   mayHold: { bytes: 128 * MIB, because: 'MAX_PEER_CONNECTIONS' },
   ms: 3_000,
-  isLogged: /cutting off|refusing/,
+  isLogged: /cutting off/,
   run: async target => {
     while (!target.isOver) {
       try {

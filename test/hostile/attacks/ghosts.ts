@@ -13,7 +13,7 @@ import type { Attack, Target } from '../attack.js'
 /** What this node would say of itself. */
 function ownRecord (target: Target): MemberRecord {
   const { node } = target
-  return { id: node.peerId.toString(), name: node.name, weight: 1, state: 'alive', incarnation: 0, since: 1, addresses: node.multiaddrs.map(String) }
+  return { id: node.peerId.toString(), name: node.name, weight: 1, state: 'alive', incarnation: 0, since: 1, machine: 'attacker', addresses: node.multiaddrs.map(String) }
 }
 
 function prefixed (record: MemberRecord): Uint8Array {
@@ -39,7 +39,6 @@ async function ids (count: number): Promise<string[]> {
 export const tableFlood: Attack = {
   name: 'tables without end',
   mayHold: { bytes: 128 * MIB, because: 'MAX_MEMBERS records, and MAX_TABLE_STREAMS at a time' },
-  isLogged: /cutting off|refusing/,
   ms: 3_000,
   run: async target => {
     while (!target.isOver) {
@@ -52,7 +51,6 @@ export const tableFlood: Attack = {
 export const ghosts: Attack = {
   name: '5,000 ghosts, and others, and others',
   mayHold: { bytes: 192 * MIB, because: 'MAX_MEMBERS records, and MAX_TABLE_STREAMS at a time' },
-  isLogged: /cutting off|refusing/,
   run: async target => {
     while (!target.isOver) {
       const strangers = (await ids(500)).map((id, i): MemberRecord => ({ id, name: `ghost-${id.slice(-8)}`, weight: 10, state: 'alive', incarnation: 0, since: i, addresses: [`/ip4/127.0.0.1/tcp/1/p2p/${id}`] }))
@@ -63,9 +61,7 @@ export const ghosts: Attack = {
 
 export const gossipFlood: Attack = {
   name: 'news about everybody without end, signed',
-  mayHold: { bytes: 128 * MIB, because: 'an accusation is heard a bounded number of times' },
-  isLogged: /ignoring what|cutting off|refusing/,
-  isCutOff: false,
+  mayHold: { bytes: 128 * MIB, because: 'the caches of gossipsub, and one record for each member' },
   ms: 3_000,
   run: async target => {
     const pubsub = (target.node.libp2p as unknown as { services: { pubsub: GossipSub } }).services.pubsub

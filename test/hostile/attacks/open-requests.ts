@@ -1,5 +1,4 @@
-// Requests that stay open: of keys whose load never ends, with short keys and with the longest. While others ask, their turns keep
-// them from coming so fast that it is an offence.
+// Requests that stay open: of keys whose load never ends, with short keys and with the longest.
 
 import { MAX_KEY_BYTES } from '../../../src/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'

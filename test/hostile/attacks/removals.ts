@@ -10,7 +10,6 @@ import type { FrameWriter } from '../../../src/wire/frame-writer.js'
 const LONGEST = Array.from({ length: 1_000 }, (_, i) => `${i}-`.padEnd(MAX_KEY_BYTES, 'x'))
 const newTicket = (): number => Math.floor(Math.random() * 2 ** 53)
 
-/** The others' turns keep most of these from coming so fast that they are an offence, and what may be passed on for others is none. */
 const removalFlood = (name: string, bytes: number, batch: number, write: (frames: FrameWriter, id: number) => void, { restMs = 1, ...more }: { restMs?: number } & Pick<Attack, 'isLogged' | 'isCutOff'> = {}): Attack => ({
   name,
   mayHold: { bytes, because: 'MAX_TICKETS, MAX_LOGGED_BYTES, and a frame of the longest' },
@@ -26,10 +25,10 @@ let round = 0
 export const removalFloods: Attack[] = [
   removalFlood('removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] }, hop: 'owner' }) }),
   removalFlood('news of removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, FORGET, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] } }) }),
-  removalFlood('a storm of CLEARs', 192 * MIB, 64, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'all', group: 'another' }, hop: 'forwarded' }) }, { isLogged: /cutting off|refusing/ }),
+  removalFlood('a storm of CLEARs', 192 * MIB, 64, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'all', group: 'another' }, hop: 'forwarded' }) }),
   removalFlood('removals of the longest keys', 448 * MIB, 1, (frames, id) => {
     writeFrame(frames, id, FORGET, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: LONGEST.map(key => `${round}${key}`.slice(0, MAX_KEY_BYTES)) } })
     round++
     // it goes on writing what it has begun, and so learns late that nobody reads it
-  }, { restMs: 20, isLogged: /cutting off|refusing/, isCutOff: false })
+  }, { restMs: 20, isLogged: /cutting off/, isCutOff: false })
 ]

@@ -9,7 +9,6 @@ import type { FrameWriter } from '../../../src/wire/frame-writer.js'
 const storm = (name: string, batch: number, write: (frames: FrameWriter, id: number) => void): Attack => ({
   name,
   mayHold: { bytes: 128 * MIB, because: 'MAX_OUTBOX_BYTES' },
-  isLogged: /cutting off|refusing/,
   ms: 3_000,
   run: target => floodStream(target, round => bytesOf(frames => {
     for (let i = 0; i < batch; i++) write(frames, (round * batch + i) >>> 0)

@@ -6,7 +6,7 @@ import type { Attack } from '../attack.js'
 const streamFlood = (name: string, protocol: 'rpc' | 'members'): Attack => ({
   name,
   mayHold: { bytes: 96 * MIB, because: 'a bounded number of streams' },
-  isLogged: /cutting off|refusing/,
+  isCutOff: true,
   ms: 3_000,
   run: async target => {
     while (!target.isOver) {

@@ -10,7 +10,7 @@ const PIECES = Math.floor(16 * MIB / PIECE_BYTES)
 export const unfinishedParts: Attack = {
   name: 'PARTs never finished',
   mayHold: { bytes: 448 * MIB, because: 'MAX_PEER_STREAMS frames of the longest, and their last copies' },
-  isLogged: /cutting off|refusing/,
+  isCutOff: true,
   ms: 4_000,
   run: async target => {
     while (!target.isOver) {

@@ -7,7 +7,7 @@ import { GROUP } from '../values.js'
 const violation = (name: string, bytes: () => Uint8Array): Attack => ({
   name,
   mayHold: { bytes: 96 * MIB, because: 'nothing is held' },
-  isLogged: /cutting off|refusing/,
+  isLogged: /cutting off/,
   run: target => floodStream(target, bytes)
 })
 

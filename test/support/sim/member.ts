@@ -2,7 +2,7 @@
 
 import { DEFAULT_FORMAT } from '../../../src/constants.js'
 import {
-  CacheGroup, GroupHandle, Membership, RingCore, groupSettings, isPresent, tellGroups, valuesOfMember
+  CacheGroup, GroupHandle, Membership, RingCore, groupSettings, tellGroups, valuesOfMember
 } from './internals.js'
 import { peerIdOf } from './sim-transport.js'
 import type { GroupOptions } from '../../../src/interface/group.js'
@@ -58,10 +58,6 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     takePlace: init.mayReplace ? place => membership.take(place) : undefined,
     strangers: () => membership.strangers,
     onNameChecked: () => {},
-    onReadmitted: id => {
-      const member = membership.get(id)
-      if (member !== undefined && isPresent(member)) core.roster.apply({ kind: 'join', member })
-    },
     onHandOver: init.onHandOver,
     network: {
       protocols: ['/rpc/1.2.0'],

@@ -20,7 +20,7 @@ function doorkeeperOf (...connections: Connection[]): { doorkeeper: Doorkeeper, 
     events,
     registrar: { getProtocols: () => [] },
     upgrader: {} as Upgrader,
-    network: { peer: () => ({ isRefused: false, noteViolation: () => {} }) as unknown as Peer }
+    network: { peer: () => ({ logViolation: () => {} }) as unknown as Peer }
   })
   return { doorkeeper, events }
 }

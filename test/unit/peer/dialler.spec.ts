@@ -47,7 +47,6 @@ function setUp (refused = new Set<string>()): { dialler: Dialler, dial: PromiseW
     connectionManager: { getConnections: () => [], openConnection: () => dial.promise },
     events,
     addressesOf: () => [],
-    isRefused: id => refused.has(id),
     log: fakeLog()
   })
   return { dialler, dial, opened: connection => { events.safeDispatchEvent('connection:open', { detail: connection }) } }
@@ -296,19 +295,6 @@ describe('what kept a dialler from a peer', () => {
     const dialler = connected(connectionWith(() => Promise.reject(new Error('the muxer is closed'))))
     await rejection(dialler.openStream(FAR, '/test'))
     expect(dialler.obstacleTo(FAR)).to.equal('hang-up')
-  })
-
-  it('is its own refusal, also when that began during the dial or is over', async () => {
-    for (const isRefusedFirst of [true, false]) {
-      const refused = new Set(isRefusedFirst ? [FAR.toString()] : [])
-      const { dialler, dial } = setUp(refused)
-      const outcome = dialler.tryConnect(FAR)
-      refused.add(FAR.toString())
-      if (!isRefusedFirst) dial.reject(new Error('it was cut'))
-      expect(await outcome).to.equal('failed')
-      refused.clear()
-      expect(dialler.obstacleTo(FAR)).to.equal('own refusal')
-    }
   })
 })
 

@@ -6,7 +6,7 @@ import { PeerUnreachableError } from '../../../src/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { FORGET, PING, RATES } from '../../../src/wire/messages.js'
+import { FORGET, PING } from '../../../src/wire/messages.js'
 import type { Network } from '../../../src/peer/network.js'
 import type { Ticket } from '../../../src/wire/removal.js'
 import type { PeerId } from '@libp2p/interface'
@@ -107,17 +107,11 @@ describe('a peer is forgotten', () => {
   /** More than anybody looks through at each of them. */
   const newcomers = (network: Network, name: string): void => { for (let i = 0; i < 1_000; i++) network.peer(who(`${name} ${i}`)) }
 
-  it('when nothing of it is open or spent, and it was never heard', async () => {
-    const { clock, near: { network } } = await startRpcPair()
-    const [busy, spender] = [network.peer(who('busy')), network.peer(who('spender'))]
-    busy.account.requests.enter(1)
-    spender.account.spend('streams', RATES.streams.burst)
+  it('when it was never heard', async () => {
+    const { near: { network } } = await startRpcPair()
+    const idle = network.peer(who('idle'))
     newcomers(network, 'a')
-    expect([network.peer(who('busy')) === busy, network.peer(who('spender')) === spender]).to.deep.equal([true, true])
-    expect(spender.grants('streams')).to.equal(false)
-    clock.jump(RATES.streams.burst / RATES.streams.perSecond * 1_000)
-    newcomers(network, 'b')
-    expect([network.peer(who('busy')) === busy, network.peer(who('spender')) === spender]).to.deep.equal([true, false])
+    expect(network.peer(who('idle'))).to.not.equal(idle)
   })
 
   it('when it was heard, and is gone, only after as many others as there may be members', async () => {

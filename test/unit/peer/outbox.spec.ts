@@ -2,7 +2,8 @@
 
 import { expect } from 'chai'
 import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, UNREAD_PATIENCE } from '../../../src/constants.js'
-import { Account } from '../../../src/peer/account.js'
+import { Share } from '../../../src/peer/fair-turns.js'
+import { Lane } from '../../../src/peer/lane.js'
 import { FrameReader } from '../../../src/wire/frame-reader.js'
 import { idOf } from '../../../src/wire/frames.js'
 import { Responder } from '../../../src/peer/responder.js'
@@ -57,7 +58,7 @@ describe('the writing end of a stream', () => {
     const closed: Error[] = []
     const clock = new FakeClock()
     const stream = new WindowedStream(id => { answered.push(id) })
-    const responder = new Responder({ stream, peer: 'far', account: new Account(clock), clock, answers: answersOf({ get: () => VALUE }), onClose: err => { closed.push(err) } })
+    const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, share: new Share(), clock, answers: answersOf({ get: () => VALUE }), onClose: err => { closed.push(err) } })
     expect(responder.peer).to.equal('far')
     return { stream, clock, answered, closed }
   }

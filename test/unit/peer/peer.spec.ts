@@ -8,7 +8,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, PING, RATES, REMOVE, SET, answer } from '../../../src/wire/messages.js'
+import { CATCH_UP, FORGET, PING, REMOVE, SET, answer } from '../../../src/wire/messages.js'
 import type { Message } from '../../../src/wire/messages.js'
 import type { Removal } from '../../../src/wire/removal.js'
 
@@ -55,7 +55,8 @@ describe('requests between two members', () => {
     const outcomes: string[] = []
     for (let i = 0; i < 200; i++) outcomes.push(await ask())
     expect([outcomes[0], outcomes.at(-1)]).to.deep.equal(['answered', 'PeerUnreachableError'])
-    expect(pair.near.streams.length).to.be.lessThan(RATES.streams.burst / 2)
+    // a member of version 0.1 refuses a peer that opens 128 at once
+    expect(pair.near.streams.length).to.be.lessThan(64)
     await pair.clock.advance(10_000)
     expect(await ask()).to.equal('answered')
   })

@@ -8,7 +8,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
 import { framesIn, written } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
-import { DIGEST, PROBE, RATES, readFrame } from '../../../src/wire/messages.js'
+import { DIGEST, PROBE, readFrame } from '../../../src/wire/messages.js'
 import type { Probed } from '../../../src/wire/messages.js'
 
 const probe = (id: number, member: Uint8Array | string): Uint8Array => written(frames => { frames.frame(PROBE.type, id, Buffer.from(member)) })
@@ -44,18 +44,6 @@ describe('a member that is asked for a probe', () => {
     stream.receive(probe(1, 'x'))
     await settled()
     expect(answersOf(stream.sends)).to.deep.equal([[1, { status: Status.internal, message: 'no' }]])
-  })
-
-  it('asks others on behalf of one peer a limited number of times', async () => {
-    const { burst } = RATES.probes
-    const { stream, log } = startAnsweringEnd({ probe: () => new Promise(() => {}) })
-    const probes = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.frame(PROBE.type, id, Buffer.from('x')) })
-    stream.receive(probes(1, burst))
-    await settled()
-    expect([stream.abortedWith, stream.sends.length]).to.deep.equal([undefined, 0])
-    stream.receive(probes(burst + 1, 1))
-    expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
-    expect(log.errors.join()).to.include(`more than ${burst} probes`)
   })
 
   for (const [what, member] of [['no id', ''], ['too long an id', 'x'.repeat(129)], ['an id that is not UTF-8', Uint8Array.of(0xc0)]] as const) {

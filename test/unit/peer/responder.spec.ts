@@ -271,7 +271,7 @@ describe('the answering end of a stream', () => {
 describe('replies', () => {
   it('are written to a stream that is open, and to none that has ended: nobody would ever take them', () => {
     const frames = new FrameWriter()
-    const replies = new Replies({ frames, flushSettled: () => {} }, { spend: () => {}, checkLong: () => {} })
+    const replies = new Replies({ frames, flushSettled: () => {} })
     replies.fail(1, new Error('failed'))
     const written = frames.byteLength
     expect(written).to.be.greaterThan(0)

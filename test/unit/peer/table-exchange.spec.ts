@@ -17,7 +17,7 @@ describe('swaps of tables with one peer', () => {
       told++
       return []
     }
-    const exchange = new TableExchange({ dialler: { openStream, isConnected: () => true }, beforeTelling: async () => {}, records, network: { peer: () => ({ noteViolation: () => {} }) } } as unknown as TableExchangeInit)
+    const exchange = new TableExchange({ dialler: { openStream, isConnected: () => true }, beforeTelling: async () => {}, records, network: { peer: () => ({ logViolation: () => {} }) } } as unknown as TableExchangeInit)
     const leaving = new AbortController()
     const left = rejection(exchange.swap(peer, leaving.signal))
     const stayed = rejection(exchange.swap(peer))
