@@ -381,7 +381,7 @@ export class Cluster {
 
 // Gives the membership rules their network: gossipsub for news, streams for tables, connections for evidence.
 
-export interface GossipInit extends Omit<MembershipParts, 'transport' | 'log'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
+export interface GossipInit extends Omit<MembershipParts, 'transport'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
   dialler: Dialler
   network: Network
   view: View
@@ -401,7 +401,6 @@ function createGossip ({ dialler, network, view, exchange, pubsub, topic, mayPub
   })
   const membership: Membership = new Membership({
     ...init,
-    log: (format, ...args) => { log.error(format, ...args) },
     transport: {
       publish: record => { if (mayPublish()) news.publish(record) },
       exchange: async id => {

@@ -105,8 +105,6 @@ export function sameList (a: readonly string[], b: readonly string[]): boolean {
 
 interface TableRow {
   record: MemberRecord
-  /** See {@link MemberTable.saidOf}. */
-  said: number
   /** Whether the member has sent this node its table, or answered its probe, directly or through another member. */
   isMet: boolean
   /** {@link Clock.now} of the last news; used only for forgetting the dead. Not the record's own `since`. */
@@ -120,11 +118,6 @@ export class MemberTable {
 
   get (id: string): MemberRecord | undefined {
     return this.#rows.get(id)?.record
-  }
-
-  /** The incarnation that a member has claimed itself, or else was first known with. */
-  saidOf (id: string): number | undefined {
-    return this.#rows.get(id)?.said
   }
 
   /** All records, the dead included. */
@@ -159,15 +152,14 @@ export class MemberTable {
   /**
    * Takes in a record if it is news.
    *
-   * @param isOwnWord - whether it comes from the member that it is about
    * @returns what was known before (undefined = nothing), or 'old' when it is no news or there is no room
    */
-  merge (record: MemberRecord, now: number, isOwnWord = false): { before: MemberRecord | undefined } | 'old' {
+  merge (record: MemberRecord, now: number): { before: MemberRecord | undefined } | 'old' {
     const row = this.#rows.get(record.id)
     if (row !== undefined && !supersedes(record, row.record)) return 'old'
     // the death of a stranger is kept as well: older news that it is alive may still come
     if (row === undefined && this.#rows.size >= MAX_MEMBERS && !(isPresent(record) && this.#forgetOne())) return 'old'
-    this.#rows.set(record.id, { record, said: isOwnWord || row === undefined ? record.incarnation : row.said, isMet: row?.isMet ?? false, changedAt: now })
+    this.#rows.set(record.id, { record, isMet: row?.isMet ?? false, changedAt: now })
     this.#presentCount += Number(isPresent(record)) - Number(row !== undefined && isPresent(row.record))
     return { before: row?.record }
   }

@@ -6,12 +6,12 @@
 import { Connector, Redialler } from './connector.js'
 import { DeathNotices, Acquaintance, Refutations } from './announcements.js'
 import { Detector } from './detector.js'
-import { isRefutable, Verdicts } from './verdicts.js'
+import { Verdicts } from './verdicts.js'
 import { MAX_INCARNATION, isPresent, sameList, saysTheSame, MemberTable } from './member-record.js'
 import { Strangers } from './strangers.js'
 import { Timers } from './surroundings.js'
 import type { MemberRecord } from './member-record.js'
-import type { MemberChange, Log } from './verdicts.js'
+import type { MemberChange } from './verdicts.js'
 import type { Clock } from '../clock.js'
 import type { Timing } from '../interface/groupcache.js'
 import type { MembershipTransport } from './surroundings.js'
@@ -42,7 +42,7 @@ export class Membership {
   #toldGroupsAt = 0
 
   constructor (init: MembershipParts) {
-    const { clock, random, transport, timing, log = () => {}, onLie = () => {} } = init
+    const { clock, random, transport, timing } = init
     this.#init = init
     this.#self = init.self
     const timers = this.#timers = new Timers(clock, random)
@@ -58,8 +58,8 @@ export class Membership {
     })
     const publish = (news: MemberRecord): void => { transport.publish(news) }
     const notices = new DeathNotices({ timers, random, publish })
-    const strangers = this.#strangers = new Strangers({ self: init.self.id, transport, clock, timers, random, onLie })
-    this.#verdicts = new Verdicts({ self: init.self.id, clock, table: this.#table, detector: this.#detector, notices, strangers, timing, publish, log, onChange: change => { this.#onChange(change) } })
+    const strangers = this.#strangers = new Strangers({ transport, timers })
+    this.#verdicts = new Verdicts({ self: init.self.id, clock, table: this.#table, detector: this.#detector, notices, strangers, timing, publish, onChange: change => { this.#onChange(change) } })
     this.#redialler = new Redialler({ transport, timers, random, interval: timing.redialInterval, dead: () => this.#table.met().flatMap(({ state, id }) => state === 'dead' ? id : []) })
     this.#refutations = new Refutations({ timers, contradict: incarnation => { this.#contradict(incarnation) } })
     this.#acquaintance = new Acquaintance({
@@ -107,7 +107,7 @@ export class Membership {
 
   /**
    * Sets this node's groups. One announcement covers groups that begin together. The pause before it doubles each time, and halves
-   * for each half minute without news: the others ignore a member that keeps changing.
+   * for each half minute without news: members of version 0.1 ignore a member that keeps changing.
    *
    * @param groups - see {@link MemberRecord.groups}
    */
@@ -197,11 +197,13 @@ export class Membership {
     if (author === this.#self.id) return
     if (news.id === author) {
       if (this.#verdicts.takeOwnWord(news)) this.#acquaintance.spread()
-    } else if (news.state === 'alive' || news.state === 'left') this.#verdicts.refuse(author, news, 'only a member itself can say that')
-    else if (news.id !== this.#self.id) this.#verdicts.hearAccusation(author, news)
+      return
+    }
+    if (news.state === 'alive' || news.state === 'left') return
+    if (news.id !== this.#self.id) this.#verdicts.hearAccusation(author, news)
     // the accusation names an old incarnation: its author has missed this node's later news
     else if (news.incarnation < this.#self.incarnation) this.#refutations.refute(news.incarnation)
-    else this.#refute(author, news)
+    else this.#refute(news)
   }
 
   /** Takes in the table of a peer, its own record first. */
@@ -209,7 +211,7 @@ export class Membership {
     if (!this.#isRunning) return
     let isNew = false
     for (const record of records) {
-      if (record.id === this.#self.id) this.#refute(from, record)
+      if (record.id === this.#self.id) this.#refute(record)
       else if (record.id !== from) isNew = this.#verdicts.takeSecondHand(from, record) || isNew
       // the sponsor may come to know more; any other new peer has just told all that it knows, and strangers that it names are looked up
       else if (this.#verdicts.takeOwnWord(record) && from === this.#verdicts.sponsor) isNew = true
@@ -239,14 +241,10 @@ export class Membership {
   // ---- what this node says of itself ----
 
   /** A peer says something false of this node, or speaks of its previous life. A higher incarnation settles that. */
-  #refute (by: string, record: MemberRecord): void {
+  #refute (record: MemberRecord): void {
     if (this.#self.state === 'left') return
     if (record.incarnation < this.#self.incarnation) return
     if (record.incarnation === this.#self.incarnation && saysTheSame(record, this.#self)) return
-    if (!isRefutable(record, this.#self.incarnation)) {
-      this.#verdicts.refuse(by, record, 'nobody believes that')
-      return
-    }
     if (record.state === 'suspect') this.#detector.health.worse()
     if (record.state === 'dead') this.#init.onGivenUp?.()
     this.#refutations.refute(record.incarnation)
@@ -336,10 +334,6 @@ export interface MembershipParts {
   transport: MembershipTransport
   timing: Timing
   onChange: (change: MemberChange) => void
-  /** Logs, now and then, claims of others that this node does not believe. @default nobody is told */
-  log?: Log
-  /** Called when a member lies. @default nobody is told */
-  onLie?: (id: string, what: string) => void
   /** Called when another member has given this node up, before this node contradicts that. @default nobody is told */
   onGivenUp?: () => void
 }

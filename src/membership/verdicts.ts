@@ -1,8 +1,7 @@
-// What this node believes about each other member, and what changes its mind: the member's own word, the word of others, any of which may be mistaken
-// or lie, and the member's silence.
+// What this node believes about each other member, and what changes its mind: the member's own word, the word of others, any of which may be
+// mistaken, and the member's silence.
 
 import { describedBy, isPresent, supersedes } from './member-record.js'
-import { LeakyCount } from '../limits.js'
 import type { Clock } from '../clock.js'
 import type { DeathNotices } from './announcements.js'
 import type { Detector } from './detector.js'
@@ -27,8 +26,6 @@ export interface VerdictsInit {
   timing: Timing
   publish: (news: MemberRecord) => void
   onChange: (change: MemberChange) => void
-  /** Logs claims that this node did not believe, once per member in ten seconds. */
-  log: Log
 }
 
 /**
@@ -42,26 +39,21 @@ const MAX_TRIALS = 16
 export class Verdicts {
   readonly #init: VerdictsInit
   readonly #suspicions: Suspicions
-  readonly #accusers: Accusers
   /** By peer id: reports of the death of a member that seems well here. This node probes each such member. */
   readonly #reported = new Map<string, MemberRecord>()
   /** Suspected members whose time is up, and that are probed one last time. */
   readonly #onTrial = new Set<string>()
-  readonly #restless = new Restless()
   #sponsor: { readonly id: string, readonly until: number } | undefined
 
   constructor (init: VerdictsInit) {
     this.#init = init
     this.#suspicions = new Suspicions(init.timing)
-    this.#accusers = new Accusers(init.clock, init.log)
   }
 
   clear (): void {
     this.#suspicions.clear()
-    this.#accusers.clear()
     this.#reported.clear()
     this.#onTrial.clear()
-    this.#restless.clear()
     this.#init.notices.clear()
     this.#init.detector.order.clear()
     this.#init.strangers.clear()
@@ -83,11 +75,7 @@ export class Verdicts {
     // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one wakes an hour later; 3. its table names the other one as alive
     if (isOwnWord && isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
     const known = table.get(record.id)
-    if (known !== undefined && supersedes(record, known) && !this.#restless.admitChange(known, record, clock.now())) {
-      this.refuse(record.id, record, 'it comes back, or changes its place on the ring, too often')
-      return false
-    }
-    const merged = table.merge(record, clock.now(), isOwnWord)
+    const merged = table.merge(record, clock.now())
     if (merged === 'old') {
       if (isOwnWord && known !== undefined) this.#complete(known, record)
       return false
@@ -102,7 +90,6 @@ export class Verdicts {
       onChange({ kind: 'join', member: record })
     } else if (was && !is) {
       detector.order.delete(record.id)
-      this.#accusers.forget(record.id)
       onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record, ...hasEnded ? { hasEnded } : {} })
     } else if (is) {
       onChange({ kind: 'update', member: record })
@@ -112,9 +99,9 @@ export class Verdicts {
 
   /** Fills in a member's optional fields. 1. A peer tells of the member, and leaves them out; 2. the member sends them itself, at the same incarnation. */
   #complete (known: MemberRecord, record: MemberRecord): void {
-    const { table, clock, onChange } = this.#init
+    const { table, onChange } = this.#init
     const complete = describedBy(record, known)
-    if (complete === known || record.incarnation !== known.incarnation || !isPresent(known) || !this.#restless.admitChange(known, complete, clock.now())) return
+    if (complete === known || record.incarnation !== known.incarnation || !isPresent(known)) return
     table.complete(complete)
     onChange({ kind: 'update', member: complete })
   }
@@ -126,14 +113,13 @@ export class Verdicts {
     const record = fromTable(told, known)
     if (known !== undefined && !supersedes(record, known)) {
       // 1. two members give each other up before they have met; 2. both are well. Neither redials the other, nor hears that it is held dead
-      if (known.state === 'dead' && isPresent(record) && !table.hasMet(record.id)) strangers.introduce(from, record)
+      if (known.state === 'dead' && isPresent(record) && !table.hasMet(record.id)) strangers.introduce(record)
       return false
     }
-    if (!this.#isPlausible(from, told)) return false
-    if (known !== undefined && record.state === 'suspect' && !this.#mayAccuse(from, told)) return false
+    if (known !== undefined && record.state === 'suspect' && !this.#isMember(from)) return false
     if (!this.#isTrusted(from, known)) {
       // the death of a member that is not known here changes nothing
-      if (isPresent(record)) strangers.introduce(from, record)
+      if (isPresent(record)) strangers.introduce(record)
       return false
     }
     const isNew = this.#take(record)
@@ -142,12 +128,12 @@ export class Verdicts {
     return isNew
   }
 
-  /** Takes in news that accuses another member. An accusation of a member that is not known here is ignored. */
+  /** Takes in news that accuses another member. An accusation of an unknown member, or by a peer that is no member, is ignored. */
   hearAccusation (accuser: string, told: MemberRecord): void {
     const { table, detector, notices, strangers } = this.#init
     const known = table.get(told.id)
     const news = describedBy(known, told)
-    if (known === undefined || !this.#isPlausible(accuser, news) || !this.#mayAccuse(accuser, news)) return
+    if (known === undefined || !this.#isMember(accuser)) return
     if (news.state === 'dead' && known.state === 'dead' && news.incarnation >= known.incarnation) notices.withdraw(news.id)
     if (news.state === 'dead' && isPresent(known)) {
       // the accuser may be wrong, even about a suspected member, and a probe costs little
@@ -158,25 +144,11 @@ export class Verdicts {
     }
     if (isPresent(news) && !this.#isTrusted(accuser, known)) {
       // the accuser believes that the member is back
-      if (supersedes(news, known)) strangers.introduce(accuser, news)
+      if (supersedes(news, known)) strangers.introduce(news)
       return
     }
     this.#take(news)
     if (news.state === 'suspect' && table.get(news.id)?.state === 'suspect') this.#suspicions.accuse(news.id, accuser, detector.awake.now())
-  }
-
-  /** Whether a peer may accuse others once more. Only members may. */
-  #mayAccuse (accuser: string, news: MemberRecord): boolean {
-    const { presentCount } = this.#init.table
-    if (!this.#isMember(accuser)) this.refuse(accuser, news, 'it is no member')
-    else if (this.#accusers.admitAccusation(accuser, presentCount)) return true
-    else this.refuse(accuser, news, `more than ${maxAccusations(presentCount)} accusations`)
-    return false
-  }
-
-  /** Logs that this node does not believe a peer. */
-  refuse (by: string, { id, state, incarnation }: MemberRecord, why: string): void {
-    this.#accusers.refuse(by, this.#isMember(by), id, `${state} at incarnation ${incarnation}: ${why}`)
   }
 
   /** A member has answered. @returns whether others doubt it all the same, so that it had better contradict them */
@@ -237,12 +209,6 @@ export class Verdicts {
     return record !== undefined && isPresent(record)
   }
 
-  #isPlausible (from: string, record: MemberRecord): boolean {
-    const isPossible = isPlausible(record, this.#init.table.saidOf(record.id))
-    if (!isPossible) this.refuse(from, record, 'no member raises its own so far')
-    return isPossible
-  }
-
   #settle (id: string): void {
     this.#suspicions.end(id)
     this.#reported.delete(id)
@@ -250,152 +216,13 @@ export class Verdicts {
   }
 }
 
-/** How many changes of one member are accepted in a burst, and how many per second after that. */
-export const MAX_CHANGES = 10
-export const CHANGES_PER_SECOND = 1 / 30
-/** Below this number of members, those that have stopped changing are not worth pruning. */
-const MIN_LIMIT = 64
-
-/**
- * Members that come back, or change their place on the ring or what they say of themselves, again and again. Each time all other members look through their values, and ask
- * the one that came back what was removed meanwhile, which may take seconds. So a member that changes more often than processes do has to wait:
- * its change is ignored for now, and taken in when the member, or another peer, tells of it again later.
- */
-export class Restless {
-  readonly #changes = new Map<string, LeakyCount>()
-  /** The size of `#changes` at which it is pruned next. */
-  #limit = MIN_LIMIT
-
-  /**
-   * Whether to accept a change of a member; counts it if so. A member may always leave or die, and may always give up its keys before that.
-   *
-   * @param known - the member's record so far
-   * @param now - {@link Clock.now}
-   */
-  admitChange (known: MemberRecord, record: MemberRecord, now: number): boolean {
-    const isOther = !isPresent(known) || (known.weight !== record.weight && record.weight > 0) || known.name !== record.name || describedBy(record, known) !== known
-    if (!isPresent(record) || !isOther) return true
-    let changes = this.#changes.get(record.id)
-    if (changes === undefined) {
-      if (this.#changes.size >= this.#limit) this.#prune(now)
-      this.#changes.set(record.id, changes = new LeakyCount(CHANGES_PER_SECOND))
-    }
-    if (changes.left(now) > MAX_CHANGES - 1) return false
-    return changes.add(1, now)
-  }
-
-  /** How many members have their changes counted. */
-  get size (): number {
-    return this.#changes.size
-  }
-
-  clear (): void {
-    this.#changes.clear()
-  }
-
-  /** Forgets members that have not changed in the last minutes. */
-  #prune (now: number): void {
-    for (const [id, changes] of this.#changes) if (changes.left(now) === 0) this.#changes.delete(id)
-    this.#limit = Math.max(MIN_LIMIT, 2 * this.#changes.size)
-  }
-}
-
-/** Called like a libp2p logger. */
-export type Log = (format: string, ...args: unknown[]) => void
-
-/**
- * A member raises its incarnation by one at a time, and only to contradict what is said of it. A peer that claims to have seen
- * a much higher incarnation of another member would make that member's own word old news for ever.
- */
-const MAX_LEAP = 1_000
-/** The limit for a member that is not known yet. Far below the highest incarnation there is, so that the member can contradict. */
-const MAX_FIRST_INCARNATION = 2 ** 40
-
-/** Milliseconds in which a member may accuse each other member once, and make some more accusations. */
-export const ACCUSATION_WINDOW = 10_000
-const MIN_ACCUSATIONS = 32
-
-/** How many accusations by one member are heard in a window. @param size - number of members */
-export function maxAccusations (size: number): number {
-  return MIN_ACCUSATIONS + 2 * size
-}
-
-/**
- * Whether a second-hand record may be true of a member. Its incarnation is compared with `said`, which the member has claimed itself, or was first known
- * with, and not with what others have claimed since: so many small lies come no further than a single lie.
- */
-export function isPlausible ({ incarnation }: MemberRecord, said: number | undefined): boolean {
-  return incarnation <= (said === undefined ? MAX_FIRST_INCARNATION : said + MAX_LEAP)
-}
-
-/**
- * Whether other members may believe this record of a member whose own incarnation is `incarnation`: only then need the member contradict. To contradict a
- * higher one, which nobody believes, would lead to an incarnation that cannot be raised any more.
- */
-export function isRefutable (record: MemberRecord, incarnation: number): boolean {
-  return isPlausible(record, Math.max(incarnation, MAX_FIRST_INCARNATION))
-}
-
 /**
  * Interprets a record from a peer's table. If it calls a member dead that is present here, that counts as a suspicion: the peer may just have
  * lost sight of the member, and a live member will say so. A member's groups are taken from its own word alone.
  */
-export function fromTable (told: MemberRecord, known: MemberRecord | undefined): MemberRecord {
+function fromTable (told: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const record = describedBy(known, told)
   return isPresent(record) || known === undefined || !isPresent(known) ? record : { ...record, state: 'suspect' }
-}
-
-interface Window {
-  since: number
-  accusations: number
-  isLogged: boolean
-}
-
-/** All peers that are no members share a window: there may be any number of them. */
-const STRANGERS = ''
-
-/** Limits how many accusations of each member are heard, and how often the log tells of those that were not. */
-export class Accusers {
-  readonly #clock: Clock
-  readonly #log: Log
-  readonly #windows = new Map<string, Window>()
-
-  constructor (clock: Clock, log: Log) {
-    this.#clock = clock
-    this.#log = log
-  }
-
-  /** Counts an accusation by a member. @param size - number of members @returns whether it is to be heard */
-  admitAccusation (accuser: string, size: number): boolean {
-    return ++this.#window(accuser, true).accusations <= maxAccusations(size)
-  }
-
-  /** Logs that a peer was not believed. */
-  refuse (by: string, isMember: boolean, about: string, why: string): void {
-    const window = this.#window(by, isMember)
-    if (!window.isLogged) this.#log('ignoring what %s says of %s, and what else is wrong in the next %d ms: %s', by, about, ACCUSATION_WINDOW, why)
-    window.isLogged = true
-  }
-
-  /** The accuser is no member any more. */
-  forget (accuser: string): void {
-    this.#windows.delete(accuser)
-  }
-
-  clear (): void {
-    this.#windows.clear()
-  }
-
-  #window (by: string, isMember: boolean): Window {
-    const now = this.#clock.now()
-    const id = isMember ? by : STRANGERS
-    let window = this.#windows.get(id)
-    if (window === undefined || now - window.since >= ACCUSATION_WINDOW) {
-      window = { since: now, accusations: 0, isLogged: false }
-      this.#windows.set(id, window)
-    }
-    return window
-  }
 }
 
 /** This many further accusers cut the time to contradict to its minimum. */

@@ -17,7 +17,6 @@ export interface OneMembership {
   dialled: string[]
   exchanged: string[]
   pinged: string[]
-  logged: string[]
   connected: Set<string>
   /** Members that answer nobody. */
   silent: Set<string>
@@ -27,7 +26,7 @@ export interface OneMembership {
 
 export function startMembership ({ addresses = ['/m'], isStarted = true, timing = {} }: { addresses?: string[], isStarted?: boolean, timing?: Partial<Timing> } = {}): OneMembership {
   const clock = new FakeClock()
-  const [published, changes, dialled, exchanged, pinged, logged]: [MemberRecord[], string[], string[], string[], string[], string[]] = [[], [], [], [], [], []]
+  const [published, changes, dialled, exchanged, pinged]: [MemberRecord[], string[], string[], string[], string[]] = [[], [], [], [], []]
   const [connected, silent] = [new Set<string>(), new Set<string>()]
   const outcome: OneMembership['outcome'] = { next: 'connected' }
   const answer = async (ms: number, isHeard: boolean): Promise<boolean> => {
@@ -41,7 +40,6 @@ export function startMembership ({ addresses = ['/m'], isStarted = true, timing 
     timing: { ...TIMINGS.lan, ...timing },
     onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) },
     onGivenUp: () => { changes.push('given up') },
-    log: (format, ...args) => { logged.push([format, ...args].map(String).join(' ')) },
     transport: {
       publish: news => { published.push(news) },
       exchange: async id => { exchanged.push(id) },
@@ -60,7 +58,7 @@ export function startMembership ({ addresses = ['/m'], isStarted = true, timing 
     }
   })
   if (isStarted) membership.start(addresses)
-  return { membership, clock, published, changes, dialled, exchanged, pinged, logged, connected, silent, outcome }
+  return { membership, clock, published, changes, dialled, exchanged, pinged, connected, silent, outcome }
 }
 
 /** With these members, all connected and well, and nothing recorded yet. */

@@ -20,10 +20,6 @@ export class VirtualNode {
   /** What this node published. */
   readonly published: MemberRecord[] = []
   readonly changes: string[] = []
-  /** What this node did not believe. */
-  readonly logged: string[] = []
-  /** Whom it took for a liar. */
-  readonly lies: string[] = []
   /** Whom it was to connect to. */
   readonly dialled: string[] = []
   readonly #network: VirtualNetwork
@@ -41,8 +37,6 @@ export class VirtualNode {
       random,
       transport: this.#transport(),
       timing: TIMINGS.lan,
-      log: (format, ...args) => { this.logged.push([format, ...args].map(String).join(' ')) },
-      onLie: id => { this.lies.push(id) },
       onChange: ({ kind, member }) => {
         this.changes.push(`${kind} ${member.id}`)
         if (kind === 'leave' || kind === 'fail') this.#view.delete(member.id)

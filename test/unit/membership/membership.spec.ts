@@ -43,16 +43,6 @@ describe('what a member says of itself', () => {
     expect(membership.self).to.include({ name: 'm', incarnation: 1 })
   })
 
-  it('stays acceptable to others, and can contradict again, whatever incarnation somebody claims for it', () => {
-    const { membership } = start()
-    const highest = parseRecord(dead('m', Number.MAX_SAFE_INTEGER - 1))
-    if (highest !== undefined) membership.learn('x', [alive('x'), highest])
-    expect(parseRecord(membership.self)).to.deep.equal(membership.self)
-    expect(membership.self).to.include({ state: 'alive', incarnation: 0 })
-    membership.learn('x', [alive('x'), dead('m', 2 ** 40)])
-    expect(membership.self.incarnation).to.equal(2 ** 40 + 1)
-  })
-
   it('says when it was taken for dead, and not when it was suspected, or in an earlier life', () => {
     const { membership, changes } = start()
     changes.length = 0

@@ -69,7 +69,7 @@ describe('a member whose connection is lost without a word', () => {
 
 describe('news of other members', () => {
   it('is believed from nobody but the member itself when it says that one is alive, or leaves', () => {
-    const { membership, changes, logged } = start()
+    const { membership, changes } = start()
     membership.learn('x', [alive('x')])
     membership.hear('x', alive('y'))
     membership.learn('x', [alive('x'), alive('y')])
@@ -77,7 +77,6 @@ describe('news of other members', () => {
     membership.hear('x', alive('y', 5))
     expect(changes).to.deep.equal(['join x', 'join y'])
     expect(membership.get('y')?.incarnation).to.equal(0)
-    expect(logged).to.have.length(1)
     membership.hear('y', alive('y', 3))
     membership.hear('y', left('y', 3))
     expect(changes).to.deep.equal(['join x', 'join y', 'update y', 'leave y'])

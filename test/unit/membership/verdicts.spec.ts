@@ -3,7 +3,7 @@ import { AwakeTime, ProbeOrder, TIMINGS } from '../../../src/membership/detector
 import { DeathNotices } from '../../../src/membership/announcements.js'
 import { MemberTable } from '../../../src/membership/member-record.js'
 import { Timers } from '../../../src/membership/surroundings.js'
-import { CHANGES_PER_SECOND, MAX_CHANGES, SPONSORED_FOR, Verdicts } from '../../../src/membership/verdicts.js'
+import { SPONSORED_FOR, Verdicts } from '../../../src/membership/verdicts.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { alive, dead, left, suspect } from '../../support/records.js'
 import { seeded } from '../../support/seeds.js'
@@ -18,7 +18,6 @@ interface Started {
   /** Those who are to be looked up, and those who need not be any more. */
   introduced: string[]
   settled: string[]
-  logged: string[]
   /** x as it is held here. */
   x: () => string
   order: () => string[]
@@ -28,7 +27,7 @@ interface Started {
 function start (known?: MemberRecord): Started {
   const clock = new FakeClock()
   const random = seeded(2)
-  const [changes, probed, introduced, settled, published, logged]: [string[], string[], string[], string[], MemberRecord[], string[]] = [[], [], [], [], [], []]
+  const [changes, probed, introduced, settled, published]: [string[], string[], string[], string[], MemberRecord[]] = [[], [], [], [], []]
   const table = new MemberTable()
   table.merge(alive('m'), 0)
   const order = new ProbeOrder(random)
@@ -39,11 +38,10 @@ function start (known?: MemberRecord): Started {
     table,
     detector: { order, awake: new AwakeTime(clock, 250), probe: async id => { probed.push(id) } },
     notices: new DeathNotices({ timers: new Timers(clock, random), random, publish }),
-    strangers: { introduce: (by, { id }) => { introduced.push(`${id} by ${by}`) }, settle: id => { settled.push(id) }, clear: () => {} },
+    strangers: { introduce: ({ id }) => { introduced.push(id) }, settle: id => { settled.push(id) }, clear: () => {} },
     timing: TIMINGS.lan,
     publish,
-    onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) },
-    log: (...args) => { logged.push(args.join(' ')) }
+    onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) }
   })
   for (const id of ['a', 'b', 'c', 'd']) verdicts.takeOwnWord(alive(id))
   if (known !== undefined) verdicts.takeSecondHand('a', known)
@@ -52,7 +50,7 @@ function start (known?: MemberRecord): Started {
     const record = table.get('x')
     return record === undefined ? 'unknown' : `${record.state} ${record.incarnation}`
   }
-  return { clock, verdicts, changes, published, probed, introduced, settled, logged, x, order: () => order.sample(9, () => true).sort() }
+  return { clock, verdicts, changes, published, probed, introduced, settled, x, order: () => order.sample(9, () => true).sort() }
 }
 
 /** What is told, of whom what is known, and what comes of it. */
@@ -84,11 +82,11 @@ describe('the word of a member on itself, known here as', () => {
 
 describe('the table of another member, of one that is known here as', () => {
   check([
-    [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'], [undefined, suspect('x'), 'suspect 0', 'join'], [undefined, dead('x'), 'dead 0', undefined], [undefined, alive('x', 2 ** 40 + 1), 'unknown', undefined],
+    [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'], [undefined, suspect('x'), 'suspect 0', 'join'], [undefined, dead('x'), 'dead 0', undefined],
     [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x'), dead('x'), 'suspect 0', 'update'], [alive('x'), left('x', 1), 'suspect 1', 'update'], [alive('x', 1), dead('x'), 'alive 1', undefined],
     [suspect('x'), dead('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'],
     [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined], [dead('x'), left('x'), 'left 0', undefined],
-    [alive('x'), alive('x', 1_000), 'alive 1000', 'update'], [alive('x'), alive('x', 1_001), 'alive 0', undefined]
+    [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
   ], (verdicts, told) => { verdicts.takeSecondHand('a', told) })
 
   it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it is looked up', async () => {
@@ -97,7 +95,7 @@ describe('the table of another member, of one that is known here as', () => {
       await clock.advance(SPONSORED_FOR)
       const before = x()
       verdicts.takeSecondHand('a', told)
-      expect([x(), changes, introduced]).to.deep.equal([before, [], ['x by a']])
+      expect([x(), changes, introduced]).to.deep.equal([before, [], ['x']])
       verdicts.takeOwnWord(alive('x', told.incarnation))
       expect([x(), changes]).to.deep.equal([`alive ${told.incarnation}`, ['join x']])
     }
@@ -106,7 +104,7 @@ describe('the table of another member, of one that is known here as', () => {
   it('that is not the first one is no reason from the beginning', () => {
     const { verdicts, x, introduced } = start()
     verdicts.takeSecondHand('b', alive('x'))
-    expect([x(), introduced]).to.deep.equal(['unknown', ['x by b']])
+    expect([x(), introduced]).to.deep.equal(['unknown', ['x']])
   })
 
   it('that was never heard of, and is dead or gone, is of no interest', async () => {
@@ -153,23 +151,21 @@ describe('an accusation in the news, of one that is known here as', () => {
     [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x', 1), suspect('x'), 'alive 1', undefined],
     // they are looked into
     [alive('x'), dead('x'), 'alive 0', undefined], [suspect('x'), dead('x'), 'suspect 0', undefined],
-    [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined],
-    [alive('x'), suspect('x', 1_001), 'alive 0', undefined], [alive('x'), dead('x', 1_001), 'alive 0', undefined]
+    [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
   ], (verdicts, told) => { verdicts.hearAccusation('a', told) })
 
   it('dead makes for a look whether it is there', async () => {
     const { verdicts, clock, x, changes, introduced } = start(dead('x', 1))
     await clock.advance(SPONSORED_FOR)
     for (const incarnation of [0, 1, 2]) verdicts.hearAccusation('a', suspect('x', incarnation))
-    expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x by a']])
+    expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x']])
   })
 
   it('anything is not believed from a stranger, or from one that is gone', () => {
     for (const gone of [undefined, left('x'), dead('x')]) {
-      const { verdicts, changes, probed, logged } = start(gone)
+      const { verdicts, changes, probed } = start(gone)
       for (const news of [suspect('b'), dead('b')]) verdicts.hearAccusation('x', news)
       expect([changes, probed]).to.deep.equal([[], []])
-      expect(logged).to.have.length(1)
     }
   })
 })
@@ -213,24 +209,6 @@ describe('a death that was told', () => {
     expect(x()).to.equal('suspect 1')
     verdicts.hearAccusation('a', dead('x'))
     expect(probed).to.deep.equal(['x'])
-  })
-})
-
-describe('a member that comes back again and again', () => {
-  it('waits, though it may go at any time, and is heard when it says so again later', async () => {
-    const { clock, verdicts, changes, logged, x } = start(alive('x'))
-    let incarnation = 0
-    for (let i = 0; i < 3 * MAX_CHANGES; i++) {
-      verdicts.takeOwnWord(left('x', ++incarnation))
-      verdicts.takeOwnWord(alive('x', ++incarnation))
-    }
-    expect(changes.filter(change => change === 'join x')).to.have.lengthOf(MAX_CHANGES)
-    expect(changes.filter(change => change === 'leave x')).to.have.lengthOf(MAX_CHANGES + 1)
-    expect(x()).to.match(/^left/)
-    expect(logged.join()).to.include('too often')
-    await clock.advance(1_000 / CHANGES_PER_SECOND)
-    verdicts.takeOwnWord(alive('x', incarnation))
-    expect([x(), changes.at(-1)]).to.deep.equal([`alive ${incarnation}`, 'join x'])
   })
 })
 

@@ -39,7 +39,7 @@ function connected (...connections: Array<Connection & { abortedWith: Error[] }>
 }
 
 /** A dialler whose dials end as the test says. @param refused - ids */
-function setUp (refused = new Set<string>()): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
+function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
   const events = new TypedEventEmitter<Libp2pEvents>()
   const dial = Promise.withResolvers<Connection>()
   const dialler = new Dialler({
