@@ -123,9 +123,6 @@ export const MAX_LONG_BYTES = 256 * 1024 * 1024
 /** Bytes of large values, for all peers together, that wait to be sent, and that are being reassembled from their parts. Each limit holds eight of the largest values. */
 export const MAX_ALL_LONG_BYTES = 512 * 1024 * 1024
 export const MAX_ALL_INCOMING_BYTES = 512 * 1024 * 1024
-/** When there is no room for another incoming large value, one is dropped that has arrived at fewer bytes a second than this, for this many milliseconds. */
-export const SLOWEST_ARRIVAL = 1024 * 1024
-export const ARRIVAL_PATIENCE = 10_000
 /**
  * Bytes of the requests of one peer that this node works on at once: long keys, and values to be stored. One request is
  * always taken.

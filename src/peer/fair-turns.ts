@@ -7,7 +7,7 @@ import { nextRound as inNextRound, rightAfter } from '../clock.js'
 import { listenShortly } from '../libp2p/short-cut.js'
 import { FrameReader } from '../wire/frame-reader.js'
 import type { Clock } from '../clock.js'
-import type { IncomingValues } from '../wire/rooms.js'
+import type { Room } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
 
 /** Minimum length of a turn in milliseconds. TURN_ALONE applies while no other peer asks: then a turn only has to leave time for the rest of the process. */
@@ -187,7 +187,7 @@ export interface InletInit {
   /** What the peer has used of the pass, on all its streams. */
   share: Share
   /** Room for large values that arrive. */
-  arrivals?: IncomingValues | undefined
+  arrivals?: Room | undefined
   /** Called when bytes arrive. */
   onMessage: () => void
   /** Gets each frame without its length, as a view that is valid during the call. @returns the remaining work on the frame, if any @throws ProtocolViolationError */

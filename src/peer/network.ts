@@ -72,7 +72,7 @@ export class Network implements Others {
     this.#settings = {
       ...init,
       ways: new Ways({ protocols, dialler, reach: this.reach, relay: this.#relay, peerId: id => this.peer(id).peerId, clock, log }),
-      rooms: new Rooms(clock),
+      rooms: new Rooms(),
       turns: this.turns,
       onConnected: id => { this.reach.forget(id) },
       onStream: peer => { this.#inTouch.add(peer) },

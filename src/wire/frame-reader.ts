@@ -1,10 +1,9 @@
 // Finds the frames in a stream of bytes that is cut anywhere.
 
-import { systemClock } from '../clock.js'
+import { MAX_ALL_INCOMING_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf, typeOf } from './frames.js'
-import { IncomingValues } from './rooms.js'
-import type { IncomingValue } from './rooms.js'
+import { Room } from './rooms.js'
 
 const NOTHING = Buffer.alloc(0)
 /** The assumed length of a frame whose length is not read yet. The buffer doubles only as bytes arrive, so a false length costs no memory. */
@@ -12,7 +11,7 @@ const FIRST_BYTES = 64 * 1024
 
 export interface FrameReaderOptions {
   /** Limits the memory for large values that are arriving. */
-  arrivals?: IncomingValues | undefined
+  arrivals?: Room | undefined
   /** Gets the id of each frame for which there is no room. */
   onLeftOut?: (id: number) => void
   /** Asked after each frame: true = stop, and keep the remaining bytes for `readOn`. @default never */
@@ -35,7 +34,7 @@ export class FrameReader {
   #isClosed = false
 
   /** @param onFrame - gets each frame without its length, as a view that is valid during the call */
-  constructor (onFrame: (frame: Buffer) => void, { arrivals = new IncomingValues(systemClock), onLeftOut = () => {}, isEnough = () => false }: FrameReaderOptions = {}) {
+  constructor (onFrame: (frame: Buffer) => void, { arrivals = new Room(MAX_ALL_INCOMING_BYTES), onLeftOut = () => {}, isEnough = () => false }: FrameReaderOptions = {}) {
     this.#onWhole = onFrame
     this.#onLeftOut = onLeftOut
     this.#isEnough = isEnough
@@ -165,22 +164,20 @@ const FIRST_PIECES_BYTES = 2 * 1024 * 1024
 /** Once this much of a frame has arrived, the rest is allocated at once: copying more would block other work. */
 const CERTAIN_BYTES = 8 * 1024 * 1024
 
-/** Returned once for a frame that gets no room, or loses it. Its remaining parts are skipped. */
+/** Returned once for a frame that gets no room. Its remaining parts are skipped. */
 export const NO_ROOM = Symbol('no room')
 
 export class Assembly {
-  readonly #arrivals: IncomingValues
-  /** Undefined = no frame is under way, or it is being skipped. */
-  #arrival: IncomingValue | undefined
+  readonly #arrivals: Room
+  /** Bytes of room that the current frame has taken; 0 = no frame is under way, or it is being skipped. */
+  #taken = 0
   #frame: Buffer = NOTHING
   #held = 0
   /** Bytes that have to follow. */
   #left = 0
-  /** The frame is being skipped, and `add` has not returned NO_ROOM yet. */
-  #isToTell = false
 
   /** @param arrivals - shared by all streams of the node */
-  constructor (arrivals: IncomingValues) {
+  constructor (arrivals: Room) {
     this.#arrivals = arrivals
   }
 
@@ -195,13 +192,12 @@ export class Assembly {
     this.#check(piece.length, left)
     const isFirst = this.#left === 0
     this.#left = left
-    if (isFirst) this.#begin(piece.length + left)
-    if (this.#arrival === undefined) {
-      if (!this.#isToTell) return undefined
-      this.#isToTell = false
-      return NO_ROOM
+    if (isFirst) {
+      if (!this.#arrivals.has(piece.length + left)) return NO_ROOM
+      this.#taken = piece.length + left
+      this.#arrivals.take(this.#taken)
     }
-    this.#arrival.came(piece.length)
+    if (this.#taken === 0) return undefined
     this.#hold(piece, left)
     if (left > 0) return undefined
     const frame = this.#frame.subarray(0, this.#held)
@@ -216,16 +212,8 @@ export class Assembly {
   close (): void {
     this.#frame = NOTHING
     this.#held = 0
-    this.#arrival?.end()
-    this.#arrival = undefined
-  }
-
-  #begin (bytes: number): void {
-    this.#arrival = this.#arrivals.admit(bytes, () => {
-      this.close()
-      this.#isToTell = true
-    })
-    this.#isToTell = this.#arrival === undefined
+    this.#arrivals.give(this.#taken)
+    this.#taken = 0
   }
 
   #check (length: number, left: number): void {
