@@ -5,7 +5,7 @@ import { LARGE_TEST_TIME, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS, MAX_SMALL_BYTES 
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { peerIdOf } from './addresses.js'
 import { Rooms } from '../wire/rooms.js'
-import { FairTurns, Share } from './fair-turns.js'
+import { FairTurns } from './fair-turns.js'
 import { Lane } from './lane.js'
 import { within } from '../clock.js'
 import { Cancellation } from '../flight/abort-signal.js'
@@ -49,8 +49,7 @@ const STREAM_LIMITS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
 const FEW = 64
 
 export class Network implements Others {
-  /** Divides this node's time among the requests of all peers, on every protocol. */
-  readonly turns: FairTurns
+  readonly #turns = new FairTurns()
   readonly reach: Reach
   readonly #relay: Relay | undefined
   readonly #init: NetworkInit
@@ -65,7 +64,6 @@ export class Network implements Others {
   constructor (init: NetworkInit) {
     this.#init = init
     const { clock, log, dialler, protocols } = init
-    this.turns = new FairTurns(clock)
     this.reach = this.#newReach()
     this.#relay = this.#newRelay()
     const isStarted = (): boolean => this.#isStarted
@@ -73,7 +71,7 @@ export class Network implements Others {
       ...init,
       ways: new Ways({ protocols, dialler, reach: this.reach, relay: this.#relay, peerId: id => this.peer(id).peerId, clock, log }),
       rooms: new Rooms(),
-      turns: this.turns,
+      turns: this.#turns,
       onConnected: id => { this.reach.forget(id) },
       onStream: peer => { this.#inTouch.add(peer) },
       get isStarted () { return isStarted() }
@@ -81,7 +79,7 @@ export class Network implements Others {
   }
 
   get waiting (): number {
-    return this.turns.waiting
+    return this.#turns.waiting
   }
 
   async start (): Promise<void> {
@@ -237,7 +235,7 @@ export interface PeerSettings extends LinkSettings {
   answers: Answerers
   /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
   onPeer: (id: string) => Promise<void>
-  /** The same as {@link Network.turns}. */
+  /** Divides this node's time among the requests of all peers. */
   turns: FairTurns
   /** Called when a connection to a peer has opened. */
   onConnected: (id: string) => void
@@ -257,7 +255,6 @@ export class Peer implements Other {
   /** The streams on which the peer asks this node, the oldest first. */
   readonly #responders = new Set<Responder>()
   readonly #lanes: Lanes = { requests: new Lane(), removals: new Lane() }
-  readonly #share = new Share()
   /** Calls of {@link touch} that wait for an answer. */
   #touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
@@ -594,7 +591,6 @@ export class Peer implements Other {
       stream,
       peer: this.id,
       lanes: this.#lanes,
-      share: this.#share,
       answers,
       clock,
       ready: onPeer(this.id),

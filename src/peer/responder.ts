@@ -6,7 +6,7 @@ import { GroupNotFoundError, ProtocolViolationError, messageOf } from '../errors
 import { FrameType, idOf, readBare, readGet, readTrace, typeOf, Status, idAfter } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
-import { FairTurns, LOAD_CHARGE, Inlet } from './fair-turns.js'
+import { FairTurns, Inlet } from './fair-turns.js'
 import { Outbox } from './outbox.js'
 import { nextRound } from '../clock.js'
 import { Cancellation } from '../flight/abort-signal.js'
@@ -16,7 +16,7 @@ import { SERVE, traced } from '../tracing.js'
 import type { Clock } from '../clock.js'
 import type { Rooms } from '../wire/rooms.js'
 import type { Lane, Lanes } from './lane.js'
-import type { Rest, Share } from './fair-turns.js'
+import type { Rest } from './fair-turns.js'
 import type { Abortable } from '../flight/abort-signal.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value, ServedValue } from '../wire/ask.js'
@@ -29,7 +29,6 @@ export interface ResponderInit {
   peer: string
   /** What the peer has under way on all its streams. */
   lanes: Lanes
-  share: Share
   answers: Answerers
   clock: Clock
   /** GETs wait until this resolves; other requests do not, but see {@link Message.early}. When it rejects the stream is aborted. Absent = ready at once. */
@@ -59,7 +58,6 @@ export class Responder {
   readonly #onClose: (reason: Error) => void
   readonly #replies: Replies
   readonly #gets: ServedGets
-  readonly #turns: FairTurns
   #ready: Promise<void> | undefined
   /** The trace context for the next GET. */
   #trace: ReturnType<typeof readTrace> | undefined
@@ -68,7 +66,7 @@ export class Responder {
   #caughtUpAt = -Infinity
   #isClosed = false
 
-  constructor ({ stream, peer, lanes, share, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(clock), checkSize, onClose }: ResponderInit) {
+  constructor ({ stream, peer, lanes, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(), checkSize, onClose }: ResponderInit) {
     this.#stream = stream
     this.peer = peer
     this.#answers = answers
@@ -76,7 +74,6 @@ export class Responder {
     this.openedAt = clock.now()
     this.#contactBefore = contactBefore
     this.#lanes = lanes
-    this.#turns = turns
     this.#onClose = onClose
     this.#outbox = new Outbox(stream, {
       room: rooms?.outgoing,
@@ -86,7 +83,7 @@ export class Responder {
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
     this.#replies = new Replies(this.#outbox, checkSize)
-    this.#gets = new ServedGets({ peer, lane: lanes.requests, share, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
+    this.#gets = new ServedGets({ peer, lane: lanes.requests, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
     this.#ready = ready
     ready?.then(() => {
       this.#ready = undefined
@@ -95,7 +92,6 @@ export class Responder {
     this.#inlet = new Inlet({
       stream,
       turns,
-      share,
       arrivals: rooms?.incoming,
       onMessage: () => { this.#touch() },
       onFrame: frame => this.#onFrame(frame),
@@ -190,7 +186,6 @@ export class Responder {
     const write = (answer: unknown): void => { writeFrame(this.#outbox.frames, id, message.answer, answer) }
     const work = (): unknown => this.#ready !== undefined && message.early !== undefined ? message.early(question) : handle(this.peer, question, this)
     this.#replies.answer(lane === undefined ? undefined : this.#lanes[lane], id, frame.length, work, write)
-    this.#turns.lookNext()
   }
 }
 
@@ -266,7 +261,6 @@ export interface ServedGetsInit {
   /** The peer id of the other end. */
   peer: string
   lane: Lane
-  share: Share
   answers: Answerers
   clock: Clock
   turns: FairTurns
@@ -311,7 +305,7 @@ export class ServedGets {
       do {
         this.#get(idAfter(id, next), keys[next] as string, question)
         next++
-      } while (next < keys.length && !turns.isOver)
+      } while (next < keys.length && !turns.spend())
       return next < keys.length
     }
     return goOn() ? goOn : undefined
@@ -329,14 +323,13 @@ export class ServedGets {
 
   #get (id: number, key: string, question: SharedQuestion): void {
     if (this.#callers.size > 0 && this.#callers.has(id)) throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
-    const { lane, replies, turns } = this.#init
+    const { lane, replies } = this.#init
     const caller = new Caller()
     if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return
     try {
       const value = this.#isReady ? this.#ask(key, question, caller) : this.#askWhenReady(key, question, caller)
       if (!(value instanceof Promise)) replies.value(id, value)
       else {
-        turns.charge(LOAD_CHARGE)
         this.#callers.set(id, caller)
         replies.answerLater(lane, id, key.length, value, value => { replies.value(id, value) }, () => { this.#callers.delete(id) })
       }
@@ -357,17 +350,16 @@ export class ServedGets {
 
   /** Releases the GETs that waited. There may be thousands, so they run in the peer's turns, as if they came now. */
   #beReady (): void {
-    const { turns, share } = this.#init
+    const { turns } = this.#init
     this.#isReady = true
     const early = this.#early
     this.#early = []
     if (early.length === 0) return
     let next = 0
-    turns.wait(share, () => {
+    turns.wait(() => {
       do {
         early[next++]?.()
-        turns.charge(LOAD_CHARGE)
-      } while (next < early.length && !turns.isOver)
+      } while (next < early.length && !turns.spend())
       return next < early.length
     })
   }

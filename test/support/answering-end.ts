@@ -1,7 +1,7 @@
 // A responder on a stream and a clock of the test's own.
 
 import { ProtocolViolationError } from '../../src/errors.js'
-import { Share } from '../../src/peer/fair-turns.js'
+import { FairTurns } from '../../src/peer/fair-turns.js'
 import { Lane } from '../../src/peer/lane.js'
 import { Answerers, Responder } from '../../src/peer/responder.js'
 import { CATCH_UP, FORGET, PROBE, REMOVE, SET } from '../../src/wire/messages.js'
@@ -10,7 +10,6 @@ import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
 import type { Probed } from '../../src/wire/messages.js'
-import type { FairTurns } from '../../src/peer/fair-turns.js'
 import type { GetHandler } from '../../src/peer/responder.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../../src/wire/removal.js'
 import type { FakeLog } from './fake-log.js'
@@ -23,6 +22,8 @@ export interface AnsweringEnd {
   answers: Answerers
   /** How often it has closed. */
   closed: () => number
+  /** Resolves when all that has come has had its turn. */
+  caughtUp: () => Promise<void>
 }
 
 /** What a member does when it is asked. */
@@ -55,7 +56,7 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
 }
 
 /** Of a peer called 'far'. */
-export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
+export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns = new FairTurns() }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
   const log = fakeLog()
   let closed = 0
   const answers = handler instanceof Answerers ? handler : answersOf(handler)
@@ -63,7 +64,6 @@ export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, 
     stream: stream.stream,
     peer: 'far',
     lanes: { requests: new Lane(), removals: new Lane() },
-    share: new Share(),
     answers,
     clock,
     turns,
@@ -73,5 +73,8 @@ export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, 
       if (reason instanceof ProtocolViolationError) log.error('%s', reason.message)
     }
   })
-  return { stream, clock, log, responder, answers, closed: () => closed }
+  const caughtUp = async (): Promise<void> => {
+    while (turns.waiting > 0) await new Promise(resolve => { setImmediate(resolve) })
+  }
+  return { stream, clock, log, responder, answers, closed: () => closed, caughtUp }
 }

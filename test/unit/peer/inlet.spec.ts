@@ -2,17 +2,14 @@
 
 import { expect } from 'chai'
 import { MAX_OUTBOX_BYTES, UNREAD_PATIENCE } from '../../../src/constants.js'
-import { FairTurns } from '../../../src/peer/fair-turns.js'
+import { FRAMES_PER_TURN, FairTurns } from '../../../src/peer/fair-turns.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
-import { plain } from '../../support/asking-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { PING, writeFrame } from '../../../src/wire/messages.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
-const FLOOD = 500
-/** Milliseconds that a get takes. */
-const GET = 0.02
+const FLOOD = 5 * FRAMES_PER_TURN
 
 /** Of one frame with many keys. */
 const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', `k${id}`) })
@@ -21,34 +18,26 @@ const singly = (from: number, count: number): Uint8Array => Buffer.concat(Array.
 
 describe('the reading end of a stream of requests', () => {
   let clock: FakeClock
-  let rounds: Array<() => void>
   let turns: FairTurns
   let busy: AnsweringEnd
   let calm: AnsweringEnd
 
-  /** An end whose gets take their time. */
-  const end = (): AnsweringEnd => startAnsweringEnd({
-    get: (_peer, _group, key) => {
-      clock.jump(GET)
-      return plain(Buffer.from(key))
-    }
-  }, { stream: new FakeStream(), clock, turns })
+  const end = (): AnsweringEnd => startAnsweringEnd({}, { stream: new FakeStream(), clock, turns })
 
   beforeEach(() => {
     clock = new FakeClock()
-    rounds = []
-    turns = new FairTurns(clock, task => { rounds.push(task) });
+    turns = new FairTurns();
     [busy, calm] = [end(), end()]
     calm.stream.receive(gets(0, 1))
   })
 
   async function round (): Promise<void> {
-    for (const task of rounds.splice(0)) task()
+    await new Promise(resolve => { setImmediate(resolve) })
     await settled()
   }
 
   async function untilDone (): Promise<void> {
-    for (let n = 0; rounds.length > 0; n++) {
+    for (let n = 0; turns.waiting > 0; n++) {
       expect(n).to.be.lessThan(1_000)
       await round()
     }
@@ -112,7 +101,7 @@ describe('the reading end of a stream of requests', () => {
     busy.stream.writeBufferLength = MAX_OUTBOX_BYTES + 1
     const answered = busy.stream.frames.length
     for (let n = 0; n < 10; n++) await round()
-    expect([busy.stream.frames.length, rounds.length]).to.deep.equal([answered, 0])
+    expect([busy.stream.frames.length, turns.waiting]).to.deep.equal([answered, 0])
     busy.stream.writeBufferLength = 0
     busy.stream.drain()
     await settled()

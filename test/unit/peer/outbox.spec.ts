@@ -1,8 +1,9 @@
 // What waits for a peer that reads slowly, or not at all, on a stream of libp2p's own making.
 
+import { setImmediate as nextRound } from 'node:timers/promises'
 import { expect } from 'chai'
-import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, UNREAD_PATIENCE } from '../../../src/constants.js'
-import { Share } from '../../../src/peer/fair-turns.js'
+import { MAX_UNREAD_TIME, UNREAD_PATIENCE } from '../../../src/constants.js'
+import { FRAMES_PER_TURN, FairTurns } from '../../../src/peer/fair-turns.js'
 import { Lane } from '../../../src/peer/lane.js'
 import { FrameReader } from '../../../src/wire/frame-reader.js'
 import { idOf } from '../../../src/wire/frames.js'
@@ -53,25 +54,27 @@ class WindowedStream extends RawStream {
 }
 
 describe('the writing end of a stream', () => {
-  function start (): { stream: WindowedStream, clock: FakeClock, answered: number[], closed: Error[] } {
+  function start (turns?: FairTurns): { stream: WindowedStream, clock: FakeClock, answered: number[], closed: Error[] } {
     const answered: number[] = []
     const closed: Error[] = []
     const clock = new FakeClock()
     const stream = new WindowedStream(id => { answered.push(id) })
-    const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, share: new Share(), clock, answers: answersOf({ get: () => VALUE }), onClose: err => { closed.push(err) } })
+    const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, clock, turns, answers: answersOf({ get: () => VALUE }), onClose: err => { closed.push(err) } })
     expect(responder.peer).to.equal('far')
     return { stream, clock, answered, closed }
   }
 
   it('sends all that was asked for to who reads it, though it was far behind', async () => {
-    const { stream, answered, closed } = start()
+    const turns = new FairTurns()
+    const { stream, answered, closed } = start(turns)
     stream.onData(gets(0, KEYS))
-    await settled()
-    expect(stream.writeBufferLength).to.be.within(MAX_OUTBOX_BYTES, 2 * MAX_OUTBOX_BYTES)
+    for (let frames = 0; frames < KEYS; frames += FRAMES_PER_TURN) await nextRound()
+    // it gets no more turns, and is not read
+    expect([turns.waiting, stream.readStatus]).to.deep.equal([0, 'paused'])
     for (let reads = 0; answered.length < KEYS; reads++) {
       expect(reads, 'reads').to.be.at.most(2 * KEYS)
       stream.read()
-      await settled()
+      await nextRound()
     }
     // and it is read again
     stream.onData(gets(KEYS, 1))

@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import { MAX_SERVED_REQUESTS } from '../../../src/constants.js'
-import { FairTurns, Share } from '../../../src/peer/fair-turns.js'
+import { FRAMES_PER_TURN } from '../../../src/peer/fair-turns.js'
 import { stringsOf } from '../../../src/tables/ascii-keys.js'
 import { FrameType, Status } from '../../../src/wire/frames.js'
 import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
+import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { CATCH_UP, FORGET, GET_MANY, PING, REMOVE, writeFrame } from '../../../src/wire/messages.js'
 import { nothingFound } from '../../../src/wire/found-values.js'
@@ -51,33 +51,16 @@ describe('the answering end of a stream, before it is ready,', () => {
   })
 
   it('works on what has come meanwhile in turns, however much it is', async () => {
-    const rounds: Array<() => void> = []
-    const clock = new FakeClock()
-    const turns = new FairTurns(clock, task => { rounds.push(task) })
     const ready = Promise.withResolvers<void>()
-    let asked = 0
-    const { stream } = startAnsweringEnd({
-      get: (_peer, _group, key) => {
-        asked++
-        return plain(Buffer.from(key))
-      }
-    }, { ready: ready.promise, clock, turns })
-    turns.take(new Share(), () => {})
-    for (let id = 0; id < 500; id++) stream.receive(get(id))
-    const round = async (): Promise<number> => {
-      const before = asked
-      for (const task of rounds.splice(0)) task()
-      await settled()
-      return asked - before
-    }
-    while (rounds.length > 0) expect(await round()).to.equal(0)
+    const { stream } = startAnsweringEnd({}, { ready: ready.promise })
+    for (let id = 0; id < 3 * FRAMES_PER_TURN; id++) stream.receive(get(id))
     ready.resolve()
-    await settled()
-    // somebody else asks, too
-    turns.take(new Share(), () => {})
-    const counts: number[] = []
-    while (rounds.length > 0) counts.push(await round())
-    expect([Math.max(...counts) < 50, asked, stream.frames.length]).to.deep.equal([true, 500, 500])
+    const counts = new Set<number>()
+    while (stream.frames.length < 3 * FRAMES_PER_TURN) {
+      await new Promise(resolve => { setImmediate(resolve) })
+      counts.add(stream.frames.length / FRAMES_PER_TURN)
+    }
+    expect([...counts]).to.include.members([1, 2, 3])
   })
 
   it('answers what was in memory as it was then', async () => {
@@ -123,9 +106,10 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(asked).to.deep.equal([['a', 'b']])
   })
 
-  it('keeps no more waiting than it works on at a time', () => {
+  it('keeps no more waiting than it works on at a time', async () => {
     const end = start()
     end.stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS + 1 }, (_, i) => get(i))))
+    await end.caughtUp()
     expect(seen(end)).to.deep.equal([[FrameType.failed, MAX_SERVED_REQUESTS]])
     expect(end.stream.frames[0]?.rest[0]).to.equal(Status.overloaded)
   })

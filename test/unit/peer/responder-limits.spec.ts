@@ -33,25 +33,27 @@ describe('the answering end of a stream and its limits', () => {
     expect(stream.isPaused).to.equal(false)
   })
 
-  it('hears of removals although it works on as much as it may, and of no more than so many', () => {
-    const { stream } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
+  it('hears of removals although it works on as much as it may, and of no more than so many', async () => {
+    const { stream, caughtUp } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
     const forget = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, FORGET, { ticket: id, removal: REMOVAL }) })
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => get(i))))
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => forget(100_000 + i))))
+    await caughtUp()
     expect(stream.sends).to.have.length(0)
     stream.receive(forget(1))
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
   })
 
-  it('refuses it also when all of it comes in one piece', () => {
+  it('refuses it also when all of it comes in one piece', async () => {
     let calls = 0
-    const { stream } = start({
+    const { stream, caughtUp } = start({
       get: () => {
         calls++
         return new Promise(() => {})
       }
     })
     stream.receive(Buffer.concat(Array.from({ length: 3 * MAX_SERVED_REQUESTS }, (_, i) => get(i))))
+    await caughtUp()
     expect(calls).to.equal(MAX_SERVED_REQUESTS)
   })
 
@@ -117,10 +119,12 @@ describe('the answering end of a stream and its limits', () => {
   it('is not taken for dead while it works on more than it reads: slow loads never time out', async () => {
     const [near, far] = FakeStream.pair()
     const clock = new FakeClock()
-    start({ get: () => new Promise(() => {}) }, { stream: far })
+    const { caughtUp } = start({ get: () => new Promise(() => {}) }, { stream: far })
     const closed: Error[] = []
     const requester = new Requester({ stream: near.stream, peer: 'near', clock, timeout: 1_000, onClose: err => { closed.push(err) } })
     for (let i = 0; i < MAX_SERVED_REQUESTS + 10; i++) getOn(requester, 'g', `k${i}`, 'get').catch(() => {})
+    await settled()
+    await caughtUp()
     await clock.advance(10_000)
     expect(closed).to.have.length(0)
   })

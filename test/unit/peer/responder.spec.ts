@@ -5,15 +5,13 @@ import * as fc from 'fast-check'
 import { MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES } from '../../../src/constants.js'
 import { CodecError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ProtocolViolationError, ValueTooLargeError } from '../../../src/errors.js'
 import { FrameType, Status, readFailure } from '../../../src/wire/frames.js'
-import { answersOf, startAnsweringEnd as start } from '../../support/answering-end.js'
-import { FairTurns, Share } from '../../../src/peer/fair-turns.js'
-import { nothingFound } from '../../../src/wire/found-values.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
+import { startAnsweringEnd as start } from '../../support/answering-end.js'
+import { settled } from '../../support/fake-clock.js'
 import { plain } from '../../support/asking-end.js'
 import { written } from '../../support/fake-stream.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import { ODD_THROWS } from '../../support/thrown.js'
-import { CATCH_UP, DIGEST, FORGET, GET_MANY, MISSED, PING, REMOVE, SET, writeFrame } from '../../../src/wire/messages.js'
+import { CATCH_UP, DIGEST, FORGET, MISSED, PING, REMOVE, SET, writeFrame } from '../../../src/wire/messages.js'
 import type { Value } from '../../../src/wire/ask.js'
 import type { Removal } from '../../../src/wire/removal.js'
 import { FrameWriter } from '../../../src/wire/frame-writer.js'
@@ -73,20 +71,6 @@ describe('the answering end of a stream', () => {
     slow.resolve(undefined)
     await settled()
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.value, 0xfffffffe], [FrameType.value, 0], [FrameType.miss, 0xffffffff]])
-  })
-
-  it('works on a peer\'s questions for many keys in turns, however few frames they are', () => {
-    const clock = new FakeClock()
-    const turns = new FairTurns(clock, () => {})
-    // somebody else asks, too
-    turns.take(new Share(), () => {})
-    const { stream } = start(answersOf().on(GET_MANY, (_peer, { keys }) => {
-      clock.jump(1)
-      return nothingFound(keys.length)
-    }), { clock, turns })
-    const ask = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, GET_MANY, { group: 'g', keys: ['a', 'b'] }) })
-    stream.receive(Buffer.concat([ask(1), ask(2), ask(3)]))
-    expect(stream.frames.map(({ id }) => id)).to.deep.equal([1])
   })
 
   it('hands on the trace that a request is part of, and no other one\'s', () => {
