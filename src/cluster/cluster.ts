@@ -206,8 +206,6 @@ export class Cluster {
       isHeard: (author, news) => !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
       onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
-        // a member that started later finds this node in a table, and dials it at once
-        if (change.kind === 'join' && change.member.since > init.since && this.#members.self.addresses.length > 0) this.#dialler.expect(change.member.id)
         roster.apply(change)
         // the connection is useless now, and would be mistaken for a live one if the member came back
         if (change.kind === 'fail') this.#hangUp(change.member.id, 'it does not answer any more')

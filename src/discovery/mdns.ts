@@ -11,7 +11,6 @@ import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../constants.js'
 import { durationOption, optionsObject } from '../validation.js'
 import { limitMulticast, socketsMadeBy } from '../libp2p/multicast-packets.js'
 import { Concurrency } from '../limits.js'
-import { dialDelay } from '../membership/surroundings.js'
 import { peerIdIn, parsePeerId } from '../peer/addresses.js'
 import { DialOrder } from '../peer/dialler.js'
 import type { Duration } from '../interface/group.js'
@@ -312,7 +311,7 @@ export class Throttle {
   }
 }
 
-/** Milliseconds; see {@link dialDelay}. */
+/** Two members find each other at the same time: the lower id dials, and the other waits so many milliseconds for that. */
 const DIAL_PATIENCE = 300
 /** Peers that are connected to at a time. The first peers tell this node of the others, which need not be dialled here then. */
 const MAX_CONNECTING = 2
@@ -354,9 +353,8 @@ export class FoundPeers {
       if (peerId === undefined || peerId.equals(context.peerId) || context.connected(peerId)) continue
       if (this.#underWay.has(id) || this.#underWay.size >= MAX_LISTED_ADDRESSES) continue
       const connect = (): void => { void this.#connect(peerId, this.#order.sort(ofPeer.slice(0, MAX_ADDRESSES))) }
-      const delay = dialDelay({ self: context.peerId.toString(), other: id, patience: DIAL_PATIENCE })
-      if (delay === 0) connect()
-      else this.#underWay.set(id, this.#clock.setTimeout(connect, delay))
+      if (context.peerId.toString() < id) connect()
+      else this.#underWay.set(id, this.#clock.setTimeout(connect, DIAL_PATIENCE))
     }
   }
 

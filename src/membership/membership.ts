@@ -234,7 +234,7 @@ export class Membership {
   disconnected (id: string): void {
     const record = this.#table.get(id)
     if (!this.#isRunning || record === undefined || !isPresent(record)) return
-    void this.#connector.recover(id)
+    this.#connector.recover(id)
     void this.#detector.probe(id)
   }
 
@@ -299,15 +299,12 @@ export class Membership {
   }
 
   #newConnector (): Connector {
-    const { self, transport, clock, random } = this.#init
+    const { transport, random } = this.#init
     return new Connector({
-      self: self.id,
       transport,
-      clock,
       timers: this.#timers,
       random,
       get: id => this.#table.get(id),
-      size: () => this.#table.presentCount,
       onDead: id => { this.#verdicts.dead(id, true) },
       onUnreachable: id => { void this.#detector.probe(id) }
     })

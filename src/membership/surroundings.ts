@@ -25,24 +25,6 @@ export interface MembershipTransport {
   pingBy (via: string, id: string, timeout: number): Promise<'answers' | 'silent' | 'gone' | 'unheard'>
 }
 
-export interface DialTurn {
-  self: string
-  other: string
-  /** Milliseconds over which this node spreads its dials. */
-  spread?: number
-  /** Milliseconds that the other peer has for its own dial. */
-  patience: number
-  random?: () => number
-}
-
-/**
- * Milliseconds until this node dials a peer. As a rule two members hear of each other at the same time, and one connection is enough: the member with the
- * lower id dials, and the other member only if it has not been dialled in time.
- */
-export function dialDelay ({ self, other, spread = 0, patience, random = () => 0 }: DialTurn): number {
-  return random() * spread + (self < other ? 0 : spread + patience)
-}
-
 /** The timers of one state machine, which all end with it. */
 export class Timers {
   readonly #clock: Clock

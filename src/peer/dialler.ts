@@ -2,7 +2,7 @@
 
 import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../constants.js'
 import { ConnectionLostError, HandshakeRefusedError } from '../errors.js'
-import { dialTurns } from './dial-turns.js'
+import { dialQueue } from './dial-queue.js'
 import { firstOf, untilAborted } from '../flight/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from './addresses.js'
 import { hangUp } from '../libp2p/yamux.js'
@@ -11,7 +11,7 @@ import { isIn, isLoopback, isPrivate } from '../libp2p/ip-ranges.js'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { putLast } from '../limits.js'
-import type { DialTurns } from './dial-turns.js'
+import type { DialQueue } from './dial-queue.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -27,7 +27,7 @@ export interface DiallerInit {
   /** Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own the same keys. @default every peer is a member */
   isMember?: (id: string) => boolean
   /** @default the instance that the whole process shares */
-  turns?: DialTurns
+  queue?: DialQueue
   log: Logger
 }
 
@@ -44,13 +44,10 @@ export interface OpenStreamOptions extends AbortOptions {
   onConnected?: () => void
 }
 
-/** Milliseconds that a dial waits for a peer's own dial: a handshake on a busy machine. */
-const EXPECTED_WITHIN = 250
-
 export class Dialler {
   readonly #init: DiallerInit
   readonly #order = new DialOrder()
-  readonly #turns: DialTurns
+  readonly #queue: DialQueue
 
   /** By peer id, the remote host of its last connection, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
@@ -58,26 +55,16 @@ export class Dialler {
   readonly #obstacles = new Map<string, Obstacle>()
   /** By peer id, the connection that is being made. All callers share it. */
   readonly #underWay = new Map<string, Promise<Connection>>()
-  /** By peer id, a signal that aborts when this node has waited long enough for that peer's dial. */
-  readonly #expected = new Map<string, AbortSignal>()
 
   constructor (init: DiallerInit) {
     this.#init = init
-    this.#turns = init.turns ?? dialTurns
+    this.#queue = init.queue ?? dialQueue
     init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => { putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS) })
   }
 
-  /** See {@link DialTurns.isCrowded}. */
+  /** See {@link DialQueue.isCrowded}. */
   get isCrowded (): boolean {
-    return this.#turns.isCrowded
-  }
-
-  /** A peer is probably dialling this node right now. A dial to it then waits a moment: two connections would cost two handshakes. Ignored for a peer that was connected before. */
-  expect (id: string): void {
-    if (this.#hosts.has(id) || this.#expected.has(id)) return
-    const patience = AbortSignal.timeout(EXPECTED_WITHIN)
-    patience.addEventListener('abort', () => { this.#expected.delete(id) })
-    this.#expected.set(id, patience)
+    return this.#queue.isCrowded
   }
 
   /**
@@ -88,7 +75,7 @@ export class Dialler {
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
       const dialAddress = (): Promise<Connection> => this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
-      return untilAborted(signal, this.#turns.run(dialAddress, true))
+      return untilAborted(signal, this.#queue.run(dialAddress, true))
     }
     const id = target.toString()
     const connection = this.#connectionTo(target)
@@ -192,10 +179,7 @@ export class Dialler {
     events.addEventListener('connection:open', onOpen)
     const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
     try {
-      const patience = this.#expected.get(peer.toString())
-      const inbound = patience === undefined ? undefined : await untilAborted(patience, first.promise).catch(() => undefined)
-      if (inbound !== undefined) return inbound
-      this.#turns.run(async () => {
+      this.#queue.run(async () => {
         isQueued = false
         return this.#connectionTo(peer) ?? this.#dialPeer(peer)
       }, isStranger).then(first.resolve, first.reject)

@@ -21,19 +21,15 @@ interface Started {
   hearsay: { now: Hearsay }
 }
 
-/** A connector of 'm', in a cluster of `size` as far as it is told. */
-function start (size = 10): Started {
+function start (): Started {
   const clock = new FakeClock()
   const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, hearsay: { now: 'silent' } }
   const { members, connected, dialled, said, outcome, hearsay } = started
   const connector = new Connector({
-    self: 'm',
-    clock,
     timers: new Timers(clock, seeded(3)),
     random: seeded(9),
     get: id => members.get(id),
-    size: () => size,
-    onDead: id => { said.push(`dead ${id}`) },
+    onDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) },
     onUnreachable: id => { said.push(`unreachable ${id}`) },
     transport: {
       connect: async id => {
@@ -51,55 +47,13 @@ function start (size = 10): Started {
 }
 
 describe('connections to new members', () => {
-  it('are made by the one of a pair with the lower id; by the other one only when that has not happened for two seconds', async () => {
-    const { clock, connector, dialled } = start(1)
-    connector.reach('z')
-    connector.reach('a')
-    await clock.advance(150)
-    expect(dialled.map(([id]) => id)).to.deep.equal(['z'])
-    await clock.advance(1_900)
-    expect(dialled).to.have.length(1)
-    await clock.advance(300)
-    expect(dialled.map(([id]) => id)).to.deep.equal(['z', 'a'])
-  })
-
-  it('are spread over a time that grows with the cluster, up to five seconds', async () => {
-    const lastOf = async (size: number): Promise<number> => {
-      const { clock, connector, dialled } = start(size)
-      for (let i = 0; i < 20; i++) connector.reach(`x${i}`)
-      await clock.advance(20_000)
-      expect(dialled).to.have.length(20)
-      return Math.max(...dialled.map(([, at]) => at))
-    }
-    expect(await lastOf(2)).to.be.within(200, 300)
-    expect(await lastOf(20)).to.be.within(2_000, 3_000)
-    expect(await lastOf(5_000)).to.be.within(4_000, 5_000)
-  })
-
-  it('are two at a time, with a rest after each', async () => {
-    const { clock, connector, dialled, outcome } = start()
-    const first = Promise.withResolvers<Outcome>()
-    outcome.next = first.promise
-    for (let i = 0; i < 20; i++) connector.reach(`x${i}`)
-    await clock.advance(20_000)
-    expect(dialled).to.have.length(2)
-    outcome.next = 'connected'
-    first.resolve('connected')
-    await settled()
-    expect(dialled, 'a rest that is twice as long as it took').to.have.length(2)
-    await clock.advance(2 * 20_000)
-    expect(dialled).to.have.length(20)
-  })
-
-  it('are not made to those who are connected, or dead, when it is their turn', async () => {
+  it('are not made to those who are connected, or dead', async () => {
     const { clock, connector, dialled, connected, members } = start()
-    connected.add('z')
-    for (const id of ['z', 'x1', 'x2', 'x3']) connector.reach(id)
     connected.add('x1')
     members.set('x2', dead('x2'))
-    members.delete('x3')
-    await clock.advance(20_000)
-    expect(dialled).to.deep.equal([])
+    for (const id of ['x1', 'x2', 'x3']) connector.reach(id)
+    await clock.advance(60_000)
+    expect(dialled).to.deep.equal([['x3', 0]])
   })
 
   it('that are refused are a death; those that fail a doubt, and are tried again for as long as nobody gives the member up', async () => {
@@ -134,7 +88,7 @@ describe('connections to new members', () => {
 describe('a connection that was lost', () => {
   it('is made again at once, and no more when it is there', async () => {
     const { clock, connector, dialled } = start()
-    void connector.recover('a')
+    connector.recover('a')
     await clock.advance(10_000)
     expect(dialled).to.deep.equal([['a', 0]])
   })
@@ -142,8 +96,8 @@ describe('a connection that was lost', () => {
   it('is tried again every quarter of a second until the member is given up', async () => {
     const { clock, connector, dialled, outcome, members, said } = start()
     outcome.next = 'failed'
-    void connector.recover('a')
-    void connector.recover('a')
+    connector.recover('a')
+    connector.recover('a')
     await clock.advance(1_900)
     expect(dialled.map(([, at]) => at)).to.deep.equal([0, 250, 500, 750, 1_000, 1_250, 1_500, 1_750])
     expect(said).to.deep.equal(Array(8).fill('unreachable a'))
@@ -152,7 +106,7 @@ describe('a connection that was lost', () => {
     expect([dialled.length, clock.timers]).to.deep.equal([8, 0])
     // and once more when that is lost again
     members.set('a', alive('a', 1))
-    void connector.recover('a')
+    connector.recover('a')
     await clock.advance(100)
     expect(dialled).to.have.length(9)
   })
@@ -163,7 +117,7 @@ describe('a connection that was lost', () => {
         const { clock, connector, outcome, members, connected, said } = start()
         const dial = Promise.withResolvers<Outcome>()
         outcome.next = dial.promise
-        void connector.recover('a')
+        connector.recover('a')
         await settled()
         if (end === 'connected') connected.add('a')
         if (end === 'dead') members.set('a', dead('a'))
@@ -178,7 +132,7 @@ describe('a connection that was lost', () => {
   it('is a death when it is refused', async () => {
     const { connector, outcome, said } = start()
     outcome.next = 'refused'
-    void connector.recover('a')
+    connector.recover('a')
     await settled()
     expect(said).to.deep.equal(['dead a'])
   })
@@ -189,60 +143,12 @@ describe('a member whose host refuses, and that others hear', () => {
     const { clock, connector, dialled, said, outcome, hearsay } = start()
     outcome.next = 'refused'
     hearsay.now = 'heard'
-    void connector.recover('a')
+    connector.recover('a')
     await clock.advance(30_000)
     expect([...new Set(said)]).to.deep.equal(['unreachable a'])
     expect(dialled.length).to.be.within(4, 12)
     hearsay.now = 'silent'
     await clock.advance(10_000)
     expect(said).to.include('dead a')
-  })
-})
-
-describe('connections that were all lost at once', () => {
-  it('are made again four at a time, and not where the other side has done so meanwhile', async () => {
-    const { clock, connector, dialled, connected, outcome } = start()
-    const first = Promise.withResolvers<Outcome>()
-    outcome.next = first.promise
-    for (let i = 0; i < 6; i++) void connector.recover(`x${i}`)
-    await clock.advance(1_000)
-    expect(dialled.map(([id]) => id)).to.deep.equal(['x0', 'x1', 'x2', 'x3'])
-    connected.add('x4')
-    first.resolve('connected')
-    await clock.advance(1_000)
-    expect(dialled.slice(4).map(([id]) => id)).to.deep.equal(['x5'])
-  })
-
-  it('are there again although the members share two cores', async () => {
-    const [members, cores, handshake, patience, step] = [30, 2, 26, 5_000, 20]
-    const clock = new FakeClock()
-    const pairs = new Set<string>()
-    const pair = (one: string, other: string): string => [one, other].sort().join()
-    /** Each has so much left to be worked on, and is given up at that time. */
-    const handshakes = new Set<{ left: number, until: number, end: (isDone: boolean) => void }>()
-    const ids = Array.from({ length: members }, (_, i) => `m${i}`)
-    for (const self of ids) {
-      const connect = (id: string): Promise<Outcome> => new Promise(resolve => {
-        const end = (isDone: boolean): void => {
-          if (isDone) pairs.add(pair(self, id))
-          resolve(isDone ? 'connected' : 'failed')
-        }
-        handshakes.add({ left: handshake, until: clock.now() + patience, end })
-      })
-      const transport = { connect, isConnected: (id: string) => pairs.has(pair(self, id)), unreached: async () => 'silent' as const }
-      const connector = new Connector({ self, clock, random: seeded(1), timers: new Timers(clock, seeded(1)), get: id => alive(id), size: () => members, onDead: () => {}, onUnreachable: () => {}, transport })
-      for (const id of ids) if (id !== self) void connector.recover(id)
-    }
-    while (clock.now() < 10_000) {
-      await clock.advance(step)
-      const share = Math.min(step, cores * step / handshakes.size)
-      for (const one of handshakes) {
-        one.left -= share
-        if (one.left > 0 && clock.now() < one.until) continue
-        handshakes.delete(one)
-        one.end(one.left <= 0)
-      }
-    }
-    expect(pairs.size).to.equal(members * (members - 1) / 2)
   })
 })

@@ -180,11 +180,4 @@ describe('a dead member', () => {
 })
 
 describe('new members', () => {
-  it('are dialled a few at a time', async () => {
-    const { membership, dialled, clock, outcome } = start()
-    outcome.next = 'never'
-    membership.learn('x0', Array.from({ length: 40 }, (_, i) => alive(`x${i}`)))
-    await clock.advance(60_000)
-    expect(dialled).to.have.length(2)
-  })
 })

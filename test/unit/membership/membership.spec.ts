@@ -108,6 +108,7 @@ describe('the life of a member', () => {
     const stopped = start()
     stopped.membership.learn('x', [alive('x')])
     stopped.membership.stop()
+    expect(stopped.dialled.splice(0)).to.deep.equal(['x'])
     for (const { membership, clock, changes, published, dialled, exchanged, pinged } of [idle, stopped]) {
       const before = changes.length
       membership.learn('y', [alive('y'), dead('m', 3)])

@@ -7,8 +7,7 @@ import { TypedEventEmitter } from 'main-event'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CONNECT_TIMEOUT } from '../../../src/constants.js'
 import { ConnectionLostError } from '../../../src/errors.js'
-import { pause } from '../../../src/clock.js'
-import { DialTurns } from '../../../src/peer/dial-turns.js'
+import { DialQueue } from '../../../src/peer/dial-queue.js'
 import { Dialler } from '../../../src/peer/dialler.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
@@ -66,32 +65,6 @@ async function dialled<T> (dial: () => Promise<T>): Promise<T> {
     restore()
   }
 }
-
-describe('a dial to a peer that is expected to dial', () => {
-  it('is not made if the peer connects in time', async () => {
-    const { dialler, dial, opened } = setUp()
-    dial.resolve(connectionTo(FAR, 'outbound'))
-    const inbound = connectionTo(FAR, 'inbound')
-    const connection = await dialled(async () => {
-      dialler.expect(FAR.toString())
-      const connecting = dialler.connect(FAR)
-      for (let i = 0; i < 100; i++) await Promise.resolve()
-      opened(inbound)
-      return connecting
-    })
-    expect(connection).to.equal(inbound)
-  })
-
-  it('is made when the peer does not come', async () => {
-    const { dialler, dial } = setUp()
-    const own = connectionTo(FAR, 'outbound')
-    dial.resolve(own)
-    expect(await dialled(() => {
-      dialler.expect(FAR.toString())
-      return dialler.connect(FAR)
-    })).to.equal(own)
-  })
-})
 
 describe('a dial', () => {
   it('ends with the connection that the peer makes meanwhile, whatever becomes of it', async () => {
@@ -319,7 +292,7 @@ describe('many dials at once', () => {
       events: new TypedEventEmitter<Libp2pEvents>(),
       addressesOf: () => [],
       isMember: id => id === FAR.toString(),
-      turns: new DialTurns(clock),
+      queue: new DialQueue(clock),
       log: fakeLog()
     })
     const end = async (index: number): Promise<void> => {
@@ -361,37 +334,5 @@ describe('many dials at once', () => {
     expect([begun.length, dialler.isCrowded]).to.deep.equal([8, true])
     await clock.sleep(200)
     expect(begun).to.have.length(12)
-  })
-
-  describe('after a slow handshake in a process that lacks time', () => {
-    /** The first of so many dials to members ends after 600 ms. */
-    async function slow (count: number, outcome: 'resolve' | 'reject' = 'resolve'): Promise<{ turns: DialTurns, clock: FakeClock, dials: Array<PromiseWithResolvers<void>> }> {
-      const clock = new FakeClock()
-      const turns = new DialTurns(clock)
-      const dials: Array<PromiseWithResolvers<void>> = []
-      const dial = (): Promise<void> => (dials[dials.length] = Promise.withResolvers<void>()).promise
-      for (let i = 0; i < count; i++) void turns.run(dial).catch((err: unknown) => { expect(err).to.equal(undefined) })
-      await settled()
-      for (let round = 0; round < 3; round++) await clock.sleep(200)
-      dials[0]?.[outcome]()
-      await settled()
-      return { turns, clock, dials }
-    }
-
-    it('wait for as long again where many are to be made, so that newcomers get in meanwhile', async () => {
-      const { turns, clock, dials } = await slow(30)
-      for (const dial of dials) dial.resolve()
-      // it is slow as well, and makes the rest no longer
-      const newcomer = turns.run(() => pause(clock, 500), true)
-      await clock.advance(599)
-      await newcomer
-      expect([dials.length, turns.isCrowded]).to.deep.equal([4, true])
-      await clock.advance(1)
-      expect(dials).to.have.length(8)
-    })
-
-    it('go on at once where there are few, or where that one has failed', async () => {
-      expect([(await slow(10)).dials.length, (await slow(30, 'reject')).dials.length]).to.deep.equal([5, 5])
-    })
   })
 })
