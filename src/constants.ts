@@ -82,10 +82,10 @@ export const MAX_STANDSTILL = 2_000
 export const INVALIDATION_TIMEOUT = 30_000
 /** A member that reports missed removals looks this much further back than it was asked to; see coherence/removal-memory.ts. */
 export const MISSED_MARGIN = 2 * LEASE
-/** Longest time to find out whether large packets reach a peer; see peer/passage.ts. */
-export const LARGE_TEST_TIME = 2_250
-/** Largest value, plus the bytes queued before it, that is still sent to a peer when large packets are lost. In small packets it takes a third of a second. */
-export const MAX_SMALL_BYTES = 64 * 1024
+/** How long two members avoid large messages after they have replaced a silent connection; see peer/passage.ts. */
+export const BRIEF_FALLBACK = 2_250
+/** The largest value that is still sent to a peer when large packets are lost. IPv6 requires every network to carry 1,280 bytes. */
+export const MAX_SMALL_BYTES = 1_000
 /** A member that is asked what was missed has to answer within this time. */
 export const CATCH_UP_TIMEOUT = 3_000
 /** Within this time, a member that was frozen has rejoined the members that had given it up. */

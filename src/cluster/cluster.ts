@@ -143,7 +143,6 @@ export class Cluster {
       protocol: `${prefix}/passage/1.2.0`,
       dialler: this.#dialler,
       registrar: components.registrar,
-      events: components.events,
       network,
       onLargeLost: id => { this.#warnings.largeLost(this.#party(id)) },
       clock,

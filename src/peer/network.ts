@@ -1,7 +1,7 @@
 // The other processes that this node deals with: one Peer object each, kept for as long as anything known about it matters.
 
 import { AbortError } from '@libp2p/interface'
-import { LARGE_TEST_TIME, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS, MAX_SMALL_BYTES } from '../constants.js'
+import { BRIEF_FALLBACK, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS } from '../constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { peerIdOf } from './addresses.js'
 import { Rooms } from '../wire/rooms.js'
@@ -269,8 +269,6 @@ export class Peer implements Other {
   #leaving: PromiseWithResolvers<void> | undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
   #largeAgainAt = 0
-  /** Bytes that wait for the peer on a connection that sends small packets. */
-  #waitingSmall = (): number => 0
 
   constructor (id: string, peerId: PeerId, settings: PeerSettings) {
     this.id = id
@@ -392,28 +390,17 @@ export class Peer implements Other {
     this.#link.requester().then(requester => { requester.ask(request) }, (err: unknown) => { request.reject(err as Error) })
   }
 
-  /** For `ms` milliseconds, sends no request whose question or answer may be large: the network to the peer would lose it. @param waiting - bytes that wait for the peer meanwhile */
-  avoidLarge (ms: number, waiting: () => number): void {
-    this.#largeAgainAt = ms === 0 ? 0 : this.#settings.clock.now() + ms
-    this.#waitingSmall = waiting
+  /** Until this {@link Clock.now}, sends no request whose question or answer may be large: the network may lose it. */
+  avoidLarge (until: number): void {
+    this.#largeAgainAt = until
   }
 
-  /** The network to the peer loses large packets, as far as is known. */
-  get isNarrow (): boolean {
-    return this.#largeAgainAt > this.#settings.clock.now()
-  }
-
-  /** @throws LargePacketsLostError; PeerUnreachableError while the test for that is running */
+  /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */
   #checkLarge (): void {
     const left = this.#largeAgainAt - this.#settings.clock.now()
-    if (left > LARGE_TEST_TIME) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
-    if (left > 0) throw new PeerUnreachableError(this.id, 'it is being tried whether large packets arrive')
+    if (left > BRIEF_FALLBACK) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
+    if (left > 0) throw new PeerUnreachableError(this.id, 'its connection has just been replaced')
     this.#largeAgainAt = 0
-  }
-
-  /** @throws LargePacketsLostError when a value of this size would hold up all other traffic to the peer */
-  #checkSize (bytes: number): void {
-    if (this.#largeAgainAt > 0 && this.isNarrow && this.#waitingSmall() + bytes > MAX_SMALL_BYTES) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
   }
 
   #within<T> (timeout: number | undefined, answer: Promise<T>, cancellation?: Cancellation): Promise<T> {
@@ -597,7 +584,6 @@ export class Peer implements Other {
       contactBefore,
       rooms,
       turns,
-      checkSize: bytes => { this.#checkSize(bytes) },
       onClose: reason => { this.#ended(responder, reason) }
     })
     this.#responders.add(responder)
@@ -627,6 +613,6 @@ export class Peer implements Other {
   /** {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still matters, such as a stream or a lease. */
   get silentSince (): number | undefined {
     if (!this.#link.isIdle || this.#responders.size > 0 || this.toldUntil > this.#settings.clock.now()) return undefined
-    return this.isNarrow ? undefined : this.#heardAt
+    return this.#heardAt
   }
 }

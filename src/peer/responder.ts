@@ -38,8 +38,6 @@ export interface ResponderInit {
   /** The node's room for large values; absent = the stream has its own. */
   rooms?: Rooms | undefined
   turns?: FairTurns | undefined
-  /** Checks that a value of this size can be sent to the peer. @throws when it cannot @default every size can */
-  checkSize?: ((bytes: number) => void) | undefined
   /** @param reason - why the stream has ended; a ProtocolViolationError when the peer is at fault */
   onClose: (reason: Error) => void
 }
@@ -66,7 +64,7 @@ export class Responder {
   #caughtUpAt = -Infinity
   #isClosed = false
 
-  constructor ({ stream, peer, lanes, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(), checkSize, onClose }: ResponderInit) {
+  constructor ({ stream, peer, lanes, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(), onClose }: ResponderInit) {
     this.#stream = stream
     this.peer = peer
     this.#answers = answers
@@ -82,7 +80,7 @@ export class Responder {
       onSent: () => { this.#touch() },
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
-    this.#replies = new Replies(this.#outbox, checkSize)
+    this.#replies = new Replies(this.#outbox)
     this.#gets = new ServedGets({ peer, lane: lanes.requests, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
     this.#ready = ready
     ready?.then(() => {
@@ -193,11 +191,9 @@ export class Responder {
 
 export class Replies {
   readonly #outbox: Pick<Outbox, 'frames' | 'flushSettled'>
-  readonly #checkSize: (bytes: number) => void
   #isClosed = false
 
-  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>, checkSize = (_bytes: number): void => {}) {
-    this.#checkSize = checkSize
+  constructor (outbox: Pick<Outbox, 'frames' | 'flushSettled'>) {
     this.#outbox = outbox
   }
 
@@ -237,14 +233,13 @@ export class Replies {
     return true
   }
 
-  /** @throws OverloadedError when too much waits for the peer; see {@link ResponderInit.checkSize} */
+  /** @throws OverloadedError when too much waits for the peer */
   value (id: number, value: Value | undefined): void {
     const { frames } = this.#outbox
     if (value === undefined) {
       frames.bare(FrameType.miss, id)
       return
     }
-    this.#checkSize(value.bytes.byteLength)
     frames.value(id, value)
   }
 

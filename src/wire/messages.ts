@@ -49,7 +49,7 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly reachesGivenUp?: true
   /** The answer to give while this node still asks the peer for missed removals. It has no values, since they may have been removed. @default the normal answer */
   early? (question: Question): Answer
-  /** Whether the request or its answer may be slow in small packets; see peer/passage.ts. A removal has to arrive in any case. @default no */
+  /** Whether the request or its answer may need large packets; see peer/passage.ts. A removal has to arrive in any case. @default no */
   mayBeLarge? (question: Question): boolean
   /** See Receiver.waits in peer/port.ts. */
   readonly waits?: 'briefly'

@@ -12,7 +12,6 @@ import { once } from 'node:events'
 import { Registry } from 'prom-client'
 import { bytes as asBytes, groupcache } from '../../src/index.js'
 import { listenShortly, sendShortly, shortenWay } from '../../src/libp2p/short-cut.js'
-import { sendSmall } from '../../src/libp2p/small-packets.js'
 import { Outbox } from '../../src/peer/outbox.js'
 import { FrameReader } from '../../src/wire/frame-reader.js'
 import { HEAD_BYTES, idOf } from '../../src/wire/frames.js'
@@ -169,17 +168,6 @@ describe('a message of a stream', () => {
     sockets.far.resume()
     near.send(part(201, 100))
     await until(() => read.bytes === 301, { what: 'all has come' })
-  })
-
-  it('stays as it was written while it leaves in small packets, and another connection sends', async () => {
-    const { near, far, connection } = await open(true)
-    const read = readAll(far)
-    await until(() => read.bytes === 1)
-    sendSmall(connection, () => true)
-    near.send(part(1, 5_000))
-    far.send(part(0, 5_000))
-    await until(() => read.bytes === 5_001, { what: 'all has come' })
-    expect(far.status).to.equal('open')
   })
 
   it('stays as it was written while the socket holds it back', async () => {
