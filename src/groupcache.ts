@@ -1,6 +1,6 @@
 // The groupcache service: its start and stop, its groups, and the public API of the cluster.
 
-import { NotStartedError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { NotStartedError, serviceCapabilities, serviceDependencies, UnsupportedProtocolError } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
 import { createHash } from 'node:crypto'
 import { uptime } from 'node:os'
@@ -434,9 +434,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return { members: this.members.length, connections, groups }
   }
 
-  /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member speaks protocol 1.0. */
+  /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member runs version 0.1. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
-    return id === this.peerId.toString() ? this.#figures.tell(question) : this.#cluster.core.network.peer(id).call(FIGURES, question)
+    if (id === this.peerId.toString()) return this.#figures.tell(question)
+    const figures = await this.#cluster.core.network.peer(id).call(FIGURES, question)
+    if (figures === undefined) throw new UnsupportedProtocolError('the member runs version 0.1')
+    return figures
   }
 
   /** Records where this member's side door listens, so that the pages of other members can show it. */

@@ -133,7 +133,10 @@ export class RingCore {
         this.#checkMember(peer)
         return this.succession.succeed(peer, place)
       })
-      .on(FIGURES, (_peer, question) => this.#init.figures(question))
+      .on(FIGURES, (_peer, question) => {
+        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
+        return this.#init.figures(question)
+      })
       .on(DAY, (peer, day) => {
         this.#checkMember(peer)
         this.#init.onDay?.(day)

@@ -24,7 +24,7 @@ export interface MemberFacts {
   readonly share: number
   /** The time since the member was first seen, or since it went. */
   readonly since: number
-  /** The member speaks protocol 1.0, and reports no figures. */
+  /** The member runs version 0.1, whose figures cannot be read. */
   readonly isOld: boolean
   /** The time since the member last reported its figures. */
   readonly silentFor: number
@@ -94,7 +94,7 @@ function * ofPresence ({ state, weight, share, since, isOld, silentFor, told }: 
   if (!isOld && silentFor > SILENT_AFTER) yield { level: 'warn', text: `has not answered for ${time(silentFor)}`, ...HELP.silent }
   // only a note: the member still answers here, and one lost probe is no trouble
   else if (state === 'suspect') yield { level: 'note', text: 'did not answer another member in time' }
-  if (isOld) yield { level: 'note', text: 'speaks protocol 1.0 only, and tells no figures' }
+  if (isOld) yield { level: 'note', text: 'runs version 0.1, whose figures are not shown here' }
   if (since < SETTLED_AFTER) return
   if (share === 0 && weight > 0 && present.some(other => other.share > 0)) yield { level: 'warn', text: 'owns no keys, because another member has its name', ...HELP.name }
   if (told !== undefined && told.sees < present.length && present.every(other => other.since >= SETTLED_AFTER)) yield { level: 'warn', text: `sees ${told.sees} of ${present.length} members`, ...HELP.sees }

@@ -1,10 +1,11 @@
 // The figures that members report to a member whose page somebody looks at. Counts are sums since the start of the process, so that it does not matter how
-// many ask, or how often; times are milliseconds. A later version may add numbers at the end of a list: older readers ignore them.
+// many ask, or how often; times are milliseconds. They travel as MessagePack, and readers ignore fields that they do not know.
 
+import { messagePack } from '../codec/message-pack.js'
 import { ProtocolViolationError } from '../errors.js'
 import type { FieldReader, FieldWriter } from './frames.js'
 
-/** Counts of the last half minute. Older members do not send them. */
+/** Counts of the last half minute. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
 /**
  * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its event loop in the last second;
@@ -44,7 +45,7 @@ export interface PastFigures extends Numbers<typeof OF_PAST> { readonly waits: W
 
 /** What a member has of a key. */
 export interface HeldKey {
-  readonly where: typeof PLACES[number]
+  readonly where: 'main' | 'stale' | 'hot'
   /** Size of the encoded value. */
   readonly bytes: number
   /** Milliseconds since the value was loaded; 0 for a copy. */
@@ -54,20 +55,16 @@ export interface HeldKey {
   readonly tags: readonly string[]
 }
 
-const PLACES = ['main', 'stale', 'hot'] as const
-
 /** Something that a member saw happen to another one. */
 export interface MemberEvent {
   /** 'dismiss': somebody said that a member which died is not expected back. */
-  readonly kind: typeof EVENTS[number]
+  readonly kind: 'join' | 'leave' | 'fail' | 'dismiss'
   readonly name: string
   /** Its peer id. */
   readonly id: string
   /** Milliseconds since the event. */
   readonly ago: number
 }
-
-const EVENTS = ['join', 'leave', 'fail', 'dismiss'] as const
 
 /** What takes the memory of a group at a member, the heaviest first, and the slowest loads of the last ten minutes. */
 export interface GroupHoldings {
@@ -78,7 +75,7 @@ export interface GroupHoldings {
   readonly slow: ReadonlyArray<{ readonly key: string, readonly ms: number, readonly ago: number }>
 }
 
-/** The part of a member's report that travels as JSON. Later versions may add fields. */
+/** The part of a member's report that changes seldom, and is sent only on request. */
 export interface News {
   /** Where its side door listens, as `127.0.0.1:4580`; '' = it has none. */
   readonly door: string
@@ -114,144 +111,87 @@ export interface Figures {
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */
   readonly past: boolean
-  /** Do not set for a member whose `process.news` is 0: it would misread the question. */
   readonly news?: boolean
   /** Whether the news are to have the last day. */
   readonly day?: boolean
   /** At most 255. */
   readonly keys: readonly NamedKey[]
+  /** The asker runs version 0.1, which cannot read the answer. */
+  readonly isOld?: boolean
 }
 
+/** The bits of a question's first byte. Version 0.1 neither sets nor reads the last one. */
+const Wanted = { past: 1, news: 2, day: 4, messagePack: 8 } as const
+
 export function writeQuestion (fields: FieldWriter, { past, news = false, day = false, keys }: FiguresQuestion): void {
-  fields.u8(Number(past) + 2 * Number(news) + 4 * Number(day)).u8(keys.length)
+  fields.u8(Wanted.messagePack | (past ? Wanted.past : 0) | (news ? Wanted.news : 0) | (day ? Wanted.day : 0))
+  fields.u8(keys.length)
   for (const { group, key } of keys) fields.shortText(group).text(key)
 }
 
 export function readQuestion (fields: FieldReader): FiguresQuestion {
   const wanted = fields.u8()
-  return { past: (wanted & 1) === 1, ...((wanted & 2) === 2 ? { news: true } : {}), ...((wanted & 4) === 4 ? { day: true } : {}), keys: times(fields.u8(), () => ({ group: fields.shortText(), key: fields.text() })) }
+  const has = (bit: number): boolean => (wanted & bit) !== 0
+  const keys = Array.from({ length: fields.u8() }, () => ({ group: fields.shortText(), key: fields.text() }))
+  return { past: has(Wanted.past), news: has(Wanted.news), day: has(Wanted.day), keys, isOld: !has(Wanted.messagePack) }
 }
 
-export function writeFigures (fields: FieldWriter, { version, runtime, process, waits, groups, hottest, held, past, news }: Figures): Uint8Array | undefined {
-  writeNumbers(fields.shortText(version).shortText(runtime), OF_PROCESS, process)
-  writeWaits(fields, waits)
-  fields.u16(groups.length)
-  for (const group of groups) {
-    writeNumbers(fields.shortText(group.name), OF_GROUP, group)
-    fields.u8(group.slowest.length)
-    for (const { key, ms } of group.slowest) fields.text(key).f64(ms)
-    fields.text(group.failure)
-  }
-  fields.u8(hottest.length)
-  for (const { group, key, rate } of hottest) fields.shortText(group).text(key).f64(rate)
-  fields.u8(held.length)
-  for (const each of held) writeHeld(fields, each)
-  fields.u8(past.length)
-  for (const each of past) {
-    writeNumbers(fields, OF_PAST, each)
-    writeWaits(fields, each.waits)
-  }
-  return news === undefined ? undefined : Buffer.from(JSON.stringify(news))
+const codec = messagePack<unknown>()
+/** The first byte of a MessagePack map is at least this. The figures of version 0.1 begin with a smaller one. */
+const FIRST_MAP_BYTE = 0x80
+
+export function writeFigures (_fields: FieldWriter, figures: Figures | undefined): Uint8Array {
+  return codec.encode(figures)
 }
 
-export function readFigures (fields: FieldReader): Figures {
-  const figures: Figures = {
-    version: fields.shortText(),
-    runtime: fields.shortText(),
-    process: readNumbers(fields, OF_PROCESS),
-    waits: readWaits(fields),
-    groups: times(fields.u16(), () => ({
-      name: fields.shortText(),
-      ...readNumbers(fields, OF_GROUP),
-      slowest: times(fields.u8(), () => ({ key: fields.text(), ms: readNumber(fields) })),
-      failure: fields.text()
-    })),
-    hottest: times(fields.u8(), () => ({ group: fields.shortText(), key: fields.text(), rate: readNumber(fields) })),
-    held: times(fields.u8(), () => readHeld(fields)),
-    past: times(fields.u8(), () => ({ ...readNumbers(fields, OF_PAST), waits: readWaits(fields) }))
-  }
-  const news = fields.restAsText()
-  return news === '' ? figures : { ...figures, news: newsIn(news) }
-}
-
-/** @throws ProtocolViolationError */
-function newsIn (json: string): News {
-  let news
+/** @returns undefined for the figures of version 0.1, which have another form @throws ProtocolViolationError */
+export function readFigures (fields: FieldReader): Figures | undefined {
+  const bytes = fields.rest()
+  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return undefined
   try {
-    news = JSON.parse(json) as News
-    return {
-      door: textOf(news.door),
-      events: news.events.filter(({ kind }) => EVENTS.includes(kind)).map(event => ({ kind: event.kind, ...eventOf(event) })),
-      missing: news.missing.map(eventOf),
-      holdings: news.holdings.map(({ name, largest, beginnings, slow }) => ({
-        name: textOf(name),
-        largest: largest.map(({ key, bytes }) => ({ key: textOf(key), bytes: numberOf(bytes) })),
-        beginnings: beginnings.map(({ beginning, bytes, items }) => ({ beginning: textOf(beginning), bytes: numberOf(bytes), items: numberOf(items) })),
-        slow: slow.map(({ key, ms, ago }) => ({ key: textOf(key), ms: numberOf(ms), ago: numberOf(ago) }))
-      })),
-      ...(news.day === undefined ? {} : { day: textOf(news.day) })
-    }
-  } catch (err) {
-    throw new ProtocolViolationError(`news that cannot be read: ${(err as Error).message}`)
+    const figures = codec.decode(bytes)
+    if (isFigures(figures)) return figures as Figures
+  } catch {
+    // reported below
+  }
+  throw new ProtocolViolationError('figures that cannot be read')
+}
+
+type Validator = (value: unknown) => boolean
+
+const number: Validator = value => typeof value === 'number' && value >= 0
+const text: Validator = value => typeof value === 'string'
+const optional = (check: Validator): Validator => value => value === undefined || check(value)
+const list = (check: Validator): Validator => value => Array.isArray(value) && value.every(check)
+
+/** Checks an object. It throws for null and undefined. @param numbers - the fields that are numbers */
+function object (numbers: readonly string[], others: Record<string, Validator> = {}): Validator {
+  return value => {
+    const fields = value as Record<string, unknown>
+    return numbers.every(name => number(fields[name])) && Object.entries(others).every(([name, check]) => check(fields[name]))
   }
 }
 
-function eventOf ({ name, id, ago }: Omit<MemberEvent, 'kind'>): Omit<MemberEvent, 'kind'> {
-  return { name: textOf(name), id: textOf(id), ago: numberOf(ago) }
-}
-
-function numberOf (value: unknown): number {
-  if (typeof value !== 'number' || !(value >= 0)) throw new TypeError(`expected a number from 0 on, got ${String(value)}`)
-  return value
-}
-
-function textOf (value: unknown): string {
-  if (typeof value !== 'string') throw new TypeError(`expected a text, got ${typeof value}`)
-  return value
-}
-
-/** The first byte is 0 if nothing is held, otherwise the index in PLACES plus one. A ttl below 0 has no end. */
-function writeHeld (fields: FieldWriter, held: HeldKey | undefined): void {
-  fields.u8(held === undefined ? 0 : 1 + PLACES.indexOf(held.where))
-  if (held === undefined) return
-  fields.f64(held.bytes).f64(held.age).f64(held.ttl === Infinity ? -1 : held.ttl).u8(held.tags.length)
-  for (const tag of held.tags) fields.shortText(tag)
-}
-
-function readHeld (fields: FieldReader): HeldKey | undefined {
-  const code = fields.u8()
-  if (code === 0) return undefined
-  const where = PLACES[code - 1]
-  if (where === undefined) throw new ProtocolViolationError(`a value in the unknown place ${code}`)
-  const [bytes, age, ttl] = [readNumber(fields), readNumber(fields), fields.f64()]
-  return { where, bytes, age, ttl: ttl >= 0 ? ttl : Infinity, tags: times(fields.u8(), () => fields.shortText()) }
-}
-
-function writeWaits (fields: FieldWriter, waits: WaitCounts): void {
-  fields.u8(waits.length)
-  for (const [bucket, count] of waits) fields.u8(bucket).f64(count)
-}
-
-function readWaits (fields: FieldReader): WaitCounts {
-  return times(fields.u8(), () => [fields.u8(), readNumber(fields)] as const)
-}
-
-function writeNumbers<Names extends readonly string[]> (fields: FieldWriter, names: Names, numbers: Numbers<Names>): void {
-  fields.u8(names.length)
-  for (const name of names as ReadonlyArray<Names[number]>) fields.f64(numbers[name])
-}
-
-function readNumbers<Names extends readonly string[]> (fields: FieldReader, names: Names): Numbers<Names> {
-  const numbers = times(fields.u8(), () => readNumber(fields))
-  return Object.fromEntries(names.map((name, i) => [name, numbers[i] ?? 0])) as unknown as Numbers<Names>
-}
-
-function readNumber (fields: FieldReader): number {
-  const number = fields.f64()
-  if (!Number.isFinite(number) || number < 0) throw new ProtocolViolationError(`the figure ${number}, expected a number from 0 on`)
-  return number
-}
-
-function times<T> (count: number, read: () => T): T[] {
-  return Array.from({ length: count }, read)
-}
+const waits = list(list(number))
+const isFigures = object([], {
+  version: text,
+  runtime: text,
+  process: object(OF_PROCESS),
+  waits,
+  groups: list(object(OF_GROUP, { name: text, slowest: list(object(['ms'], { key: text })), failure: text })),
+  hottest: list(object(['rate'], { group: text, key: text })),
+  held: list(optional(object(['bytes', 'age', 'ttl'], { where: text, tags: list(text) }))),
+  past: list(object(OF_PAST, { waits })),
+  news: optional(object([], {
+    door: text,
+    events: list(object(['ago'], { kind: text, name: text, id: text })),
+    missing: list(object(['ago'], { name: text, id: text })),
+    holdings: list(object([], {
+      name: text,
+      largest: list(object(['bytes'], { key: text })),
+      beginnings: list(object(['bytes', 'items'], { beginning: text })),
+      slow: list(object(['ms', 'ago'], { key: text }))
+    })),
+    day: optional(text)
+  }))
+})

@@ -397,7 +397,7 @@ export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: 
 export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24 }
 
 /** Asks a member for its figures, once a second while somebody looks at the asker's page; see metrics/figures.ts. */
-export const FIGURES: Message<FiguresQuestion, Figures> = {
+export const FIGURES: Message<FiguresQuestion, Figures | undefined> = {
   name: 'figures',
   type: 21,
   write: writeQuestion,

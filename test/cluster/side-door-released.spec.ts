@@ -7,6 +7,8 @@ import { createSideDoor } from '../../src/side-door/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { buildReleased, hasReleased, importReleased } from '../support/released.js'
 import { HttpOrigin, closeDoors, events } from '../support/side-doors.js'
+import { until } from '../support/until.js'
+import type { Stream } from '@libp2p/interface'
 import type { SideDoor } from '../../src/side-door/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { Look } from '../../src/side-door/watch.js'
@@ -68,19 +70,26 @@ describe('side doors of two versions', function () {
     expect(origin.asked.filter(path => path.startsWith('/plain'))).to.have.length(keys.length)
   })
 
-  it('show each other on their pages', async () => {
+  it('show each other on their pages without figures, and keep their streams', async () => {
     const origin = await start()
     const released = await openReleased(origin, [])
     const today = await openToday(origin, [addressOf(released.node)])
-    await today.node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
-    for (const { url } of [today, released]) {
+    await Promise.all([released.node, today.node].map(node => node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
+    const streams = (): Stream[] => today.node.libp2p.getConnections().flatMap(({ streams }) => streams.filter(({ protocol }) => protocol.includes('/rpc/')))
+    await until(() => streams().length === 2)
+    const before = streams()
+    const membersOn = async (url: string): Promise<Look['members']> => {
       const watched = events(`${url}/v1/cluster`)
-      const { members, whole } = await watched.next('look') as Look
+      const { members } = await watched.next('look') as Look
       watched.end()
-      expect(members.map(({ name, state, figures }) => [name, state, figures === undefined])).to.deep.equal([
-        ['released', 'alive', false], ['today', 'alive', false]
-      ])
-      expect(whole.verdict.level).to.equal('well')
+      return members
     }
+    expect((await membersOn(today.url)).map(({ name, findings, figures }) => [name, findings, figures === undefined])).to.deep.equal([
+      ['released', [{ level: 'note', text: 'runs version 0.1, whose figures are not shown here' }], true], ['today', [], false]
+    ])
+    expect((await membersOn(released.url)).map(({ name, state, figures }) => [name, state, figures === undefined])).to.deep.equal([
+      ['released', 'alive', false], ['today', 'alive', true]
+    ])
+    expect(before.map(({ status }) => status)).to.deep.equal(['open', 'open'])
   })
 })

@@ -24,7 +24,7 @@ describe('what stands out in a cluster', () => {
     ['one that left', member('d', { state: 'left', since: 12_000 }), 'note: left 12 s ago'],
     ['one that is frozen', member('d', { state: 'suspect', silentFor: 4_100 }), 'warn: has not answered for 4 s'],
     ['one that a probe has missed', member('d', { state: 'suspect' }), 'note: did not answer another member in time'],
-    ['one that speaks protocol 1.0', member('d', { isOld: true, silentFor: 1e6, told: undefined }), 'note: speaks protocol 1.0 only, and tells no figures'],
+    ['one that runs version 0.1', member('d', { isOld: true, silentFor: 1e6, told: undefined }), 'note: runs version 0.1, whose figures are not shown here'],
     ['one that is slow', member('d', {}, { took: 120 }), 'warn: answers 40 times slower than the others, in 120 ms'],
     ['one that has just started', member('d', {}, { took: 120, uptime: 20_000, delay: 900, lateSeconds: 9 }), ''],
     ['one that blocks its event loop', member('d', {}, { delay: 640, lateSeconds: 6 }), 'warn: stands still for up to 640 ms: something blocks its event loop'],

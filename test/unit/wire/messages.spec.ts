@@ -275,16 +275,18 @@ describe('figures of a member', () => {
     }))
     for (const wanted of [{ past: true }, { past: false }, { past: false, news: true as const }]) {
       const question = { ...wanted, keys: [{ group: 'g', key: 'ké' }] }
-      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal(question)
+      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, isOld: false, ...question })
     }
   })
 
-  it('have news that are read as text and numbers, or refused', () => {
-    const answered = (news: unknown): Figures => readFrame(FIGURES.answer, frameOf(frames => { writeFrame(frames, 1, FIGURES.answer, { version: '', runtime: '', process: { uptime: 0, cached: 0, maxBytes: 0, rss: 0, members: 0, delay: 0, cpu: 0, recentSlow: 0, news: 1 }, waits: [], groups: [], hottest: [], held: [], past: [], news } as unknown as Figures) }))
-    const event = { kind: 'fail', name: 'm2', id: 'x', ago: 5 }
-    expect(answered({ door: '', events: [event, { ...event, kind: 'of a later version' }], missing: [], holdings: [], more: 1 }).news).to.deep.equal({ door: '', events: [event], missing: [], holdings: [] })
-    for (const news of [null, 5, {}, { door: 5, events: [], missing: [] }, { door: '', events: [{ ...event, name: {} }], missing: [] }, { door: '', events: [], missing: [{ ...event, ago: 'long' }] }]) {
-      expect(() => answered(news), JSON.stringify(news)).to.throw(ProtocolViolationError, 'news that cannot be read')
+  it('are refused when a field is missing or of another type, and not for a field that is unknown', () => {
+    const [sample] = fc.sample(figures, { numRuns: 1, seed: 1 })
+    const answered = (changes: object): unknown => readFrame(FIGURES.answer, frameOf(frames => {
+      writeFrame(frames, 1, FIGURES.answer, { ...sample, ...changes } as Figures)
+    }))
+    expect(answered({ later: 1 })).to.have.property('version')
+    for (const changes of [{ version: 5 }, { process: null }, { groups: [{}] }, { waits: [['1', 2]] }, { news: { door: '' } }]) {
+      expect(() => answered(changes), JSON.stringify(changes)).to.throw(ProtocolViolationError, 'figures that cannot be read')
     }
   })
 })
