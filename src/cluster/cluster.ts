@@ -356,7 +356,7 @@ export class Cluster {
   #warnOfApart (id: string, via: string): void {
     // this node is not meant to reach a peer that listens nowhere, or that is no member here
     if ((this.view.get(id)?.multiaddrs.length ?? 0) === 0) return
-    this.#warnings.apart(this.#party(id), this.#party(via), this.#dialler.obstacleTo(peerIdOf(id)) === 'hang-up')
+    this.#warnings.apart(this.#party(id), this.#party(via))
   }
 
   /** A member as warnings name it. */

@@ -22,10 +22,9 @@ export class NetworkWarnings {
     this.#emit = emit
   }
 
-  /** This node cannot reach `other`, though `via` can. @param hangsUp - connections get through, and are closed at once */
-  apart (other: Party, via: Party, hangsUp: boolean): void {
-    const cause = hangsUp ? `connections are closed at once: look for a proxy between the two, or whether ${other.name} refuses ${this.#self}` : 'look for a firewall or a route between the two'
-    this.#once('GROUPCACHE_MEMBERS_APART', other.name, `${this.#self} cannot reach ${at(other)}, though ${via.name} can: ${cause}; until then, what they ask each other goes through ${via.name}`)
+  /** This node cannot reach `other`, though `via` can. */
+  apart (other: Party, via: Party): void {
+    this.#once('GROUPCACHE_MEMBERS_APART', other.name, `${this.#self} cannot reach ${at(other)}, though ${via.name} can: look for a firewall, a proxy or a route between the two; until then, what they ask each other goes through ${via.name}`)
   }
 
   /** Large packets between this node and a member are lost, and small ones are not. */

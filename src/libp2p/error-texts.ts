@@ -5,24 +5,11 @@ import { ListenError } from '../errors.js'
 /** Noise's message when another peer answers than the expected one. libp2p passes it on as an EncryptionFailedError without a cause. */
 const SOMEBODY_ELSE = /^Payload identity key (\S+) does not match expected remote identity key/
 
-/** Codes of Node and names of libp2p for a connection that the other end has closed. */
-const HANG_UPS = ['ECONNRESET', 'EPIPE', 'UnexpectedEOFError', 'ConnectionClosedError', 'ConnectionLostError', 'StreamResetError']
-/** Matches a hang-up in the middle of a handshake, of which libp2p keeps only the text. */
-const CUT_HANDSHAKE = /EOF|reset|EPIPE/i
-
 /** Whether every address that was tried refused the connection, or is somebody else's now: the peer does not listen there any more. */
 export function isRefusal (err: unknown): boolean {
   if (err instanceof AggregateError) return err.errors.length > 0 && err.errors.every(isRefusal)
   if (!(err instanceof Error)) return false
   return (err as NodeJS.ErrnoException).code === 'ECONNREFUSED' || SOMEBODY_ELSE.test(err.message) || isRefusal(err.cause)
-}
-
-/** Whether an attempt to reach a peer got through the network, and failed all the same: the other end took the connection, and closed it. */
-export function isHangUp (err: unknown): boolean {
-  if (err instanceof AggregateError) return err.errors.some(isHangUp)
-  if (!(err instanceof Error)) return false
-  if (err.name === 'EncryptionFailedError') return CUT_HANDSHAKE.test(err.message)
-  return HANG_UPS.includes(err.name) || HANG_UPS.includes((err as NodeJS.ErrnoException).code ?? '') || isHangUp(err.cause)
 }
 
 /**

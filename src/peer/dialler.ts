@@ -6,7 +6,7 @@ import { dialQueue } from './dial-queue.js'
 import { firstOf, untilAborted } from '../flight/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from './addresses.js'
 import { hangUp } from '../libp2p/yamux.js'
-import { isHangUp, isRefusal, refusalReason, withoutOwnAnswers } from '../libp2p/error-texts.js'
+import { isRefusal, refusalReason, withoutOwnAnswers } from '../libp2p/error-texts.js'
 import { isIn, isLoopback, isPrivate } from '../libp2p/ip-ranges.js'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -34,9 +34,6 @@ export interface DiallerInit {
 /** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
 export type DialOutcome = 'connected' | 'refused' | 'failed'
 
-/** Why an attempt to reach a peer failed: the network, or the other end, which accepted the connection and closed it. */
-export type Obstacle = 'network' | 'hang-up'
-
 export interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
   timeout?: number
@@ -51,8 +48,6 @@ export class Dialler {
 
   /** By peer id, the remote host of its last connection, whichever side made it. At most MAX_MEMBERS. */
   readonly #hosts = new Map<string, string>()
-  /** By peer id, the cause of the last failed attempt. At most MAX_MEMBERS. */
-  readonly #obstacles = new Map<string, Obstacle>()
   /** By peer id, the connection that is being made. All callers share it. */
   readonly #underWay = new Map<string, Promise<Connection>>()
 
@@ -99,8 +94,6 @@ export class Dialler {
         return await openOn(connection, protocol, timeout, signal)
       } catch (err) {
         const { name } = err as Error
-        // the network has let the connection through
-        this.#noteFailure(peer, FINAL.has(name) ? 'network' : 'hang-up')
         const isClosing = name === CLOSING
         if (FINAL.has(name) || left === 0 || (hasFailed && !isClosing)) throw err
         hasFailed ||= !isClosing
@@ -123,15 +116,6 @@ export class Dialler {
   triedAt (peer: PeerId): string | undefined {
     const [first] = this.#order.sort(this.#init.addressesOf(peer))
     return first === undefined ? undefined : hostAndPort(first)
-  }
-
-  /** Why the last attempt to reach a peer failed. */
-  obstacleTo (peer: PeerId): Obstacle {
-    return this.#obstacles.get(peer.toString()) ?? 'network'
-  }
-
-  #noteFailure (peer: PeerId, obstacle: Obstacle): void {
-    putLast(this.#obstacles, peer.toString(), obstacle, MAX_MEMBERS)
   }
 
   isConnected (peer: PeerId): boolean {
@@ -200,7 +184,6 @@ export class Dialler {
       return await this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone))
     } catch (err) {
       if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
-      this.#noteFailure(peer, isHangUp(err) ? 'hang-up' : 'network')
       throw err
     }
   }

@@ -257,20 +257,6 @@ describe('a stream', () => {
   })
 })
 
-describe('what kept a dialler from a peer', () => {
-  it('is the network where nothing answered', async () => {
-    const { dialler, dial } = setUp()
-    dial.reject(Object.assign(new Error('no route'), { code: 'EHOSTUNREACH' }))
-    expect([await dialler.tryConnect(FAR), dialler.obstacleTo(FAR)]).to.deep.equal(['failed', 'network'])
-  })
-
-  it('is the peer where a connection was made and no stream on it, whatever the error', async () => {
-    const dialler = connected(connectionWith(() => Promise.reject(new Error('the muxer is closed'))))
-    await rejection(dialler.openStream(FAR, '/test'))
-    expect(dialler.obstacleTo(FAR)).to.equal('hang-up')
-  })
-})
-
 describe('many dials at once', () => {
   const at = (port: number): Multiaddr => multiaddr(`/ip4/10.0.0.2/tcp/${port}`)
 
