@@ -2,20 +2,19 @@
 //
 // News travel by gossipsub: one topic per cluster, each message one member record.
 
-import * as lp from 'it-length-prefixed'
-import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_TABLE_STREAMS } from '../constants.js'
 import { parseRecord } from '../membership/member-record.js'
 import { isPeerIdText } from './addresses.js'
 import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
 import { untilAborted } from '../flight/abort-signal.js'
-import { cutOffAt, messagesOf, sendBytes } from './streams.js'
+import { cutOffAt, messagesOf, sendMessages } from './streams.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
+import type { Uint8ArrayList } from 'uint8arraylist'
 
 export interface NewsTopicInit {
   pubsub: GossipSub
@@ -92,8 +91,6 @@ export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
 
 // Two members swap their member tables over a stream of its own: the asker sends its records, its
 // own first, and closes; the answerer takes them in, and only then sends its own.
-
-const PIECE_BYTES = 32 * 1024
 /** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024
 
@@ -113,8 +110,6 @@ export interface TableExchangeInit {
 
 export class TableExchange {
   readonly #init: TableExchangeInit
-  /** By peer id, a swap on an open connection that has sent nothing yet. Callers share it: it will send all that a second swap would. */
-  readonly #beginning = new Map<string, Promise<MemberRecord>>()
 
   constructor (init: TableExchangeInit) {
     this.#init = init
@@ -135,27 +130,16 @@ export class TableExchange {
   /**
    * Swaps tables with a peer. `onRecords` has been called when it resolves.
    *
-   * @param signal - ends the wait, and not the swap: others may wait for it, too
+   * @param signal - ends the wait, and not the swap
    * @returns the peer's own record
    * @throws UnsupportedProtocolError when the peer is of another cluster or version
    * @throws ProtocolViolationError when it answers nonsense
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
     signal?.throwIfAborted()
-    // outside the shared swap, because this may itself wait for a swap with the same peer
-    await this.#init.beforeTelling(peer)
-    return untilAborted(signal, this.#beginning.get(peer.toString()) ?? this.#begin(peer))
-  }
-
-  #begin (peer: PeerId): Promise<MemberRecord> {
-    const { dialler, protocol } = this.#init
-    const opening = dialler.openStream(peer, protocol)
-    // not shared: this dial may go to an old address, while another caller connects to the current one
-    if (!dialler.isConnected(peer)) return opening.then(stream => this.#swapOn(stream, peer))
-    const id = peer.toString()
-    const swap = opening.finally(() => { this.#beginning.delete(id) }).then(stream => this.#swapOn(stream, peer))
-    this.#beginning.set(id, swap)
-    return swap
+    const { dialler, protocol, beforeTelling } = this.#init
+    await beforeTelling(peer)
+    return untilAborted(signal, dialler.openStream(peer, protocol).then(stream => this.#swapOn(stream, peer)))
   }
 
   async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
@@ -181,20 +165,8 @@ export class TableExchange {
   }
 
   async #sendRecords (stream: Stream): Promise<void> {
-    for (const piece of this.#encodedRecords()) await sendBytes(stream, piece)
+    await sendMessages(stream, this.#init.records().map(encodeRecord))
     await stream.close()
-  }
-
-  /** Encodes the table in few pieces: each piece is a message of its own, to be encrypted, written and acknowledged. */
-  * #encodedRecords (): Generator<Uint8ArrayList> {
-    let piece = new Uint8ArrayList()
-    for (const record of this.#init.records()) {
-      piece.append(lp.encode.single(encodeRecord(record)))
-      if (piece.byteLength < PIECE_BYTES) continue
-      yield piece
-      piece = new Uint8ArrayList()
-    }
-    if (piece.byteLength > 0) yield piece
   }
 
   readonly #onStream: StreamHandler = async (stream, connection) => {

@@ -11,7 +11,7 @@ import { BRIEF_FALLBACK, MAX_MEMBERS } from '../constants.js'
 import { ConnectionLostError } from '../errors.js'
 import { hangUp } from '../libp2p/yamux.js'
 import { putLast } from '../limits.js'
-import { cutOffAt, messagesOf, sendMessage } from './streams.js'
+import { cutOffAt, messagesOf, sendMessages } from './streams.js'
 import type { Clock } from '../clock.js'
 import type { Dialler } from './dialler.js'
 import type { Network, Peer } from './network.js'
@@ -90,7 +90,7 @@ export class Passage {
     const stream = await connection.newStream(protocol, { signal })
     await cutOffAt(stream, signal, async () => {
       const answers = messagesOf(stream, LIMITS)
-      await sendMessage(stream, message)
+      await sendMessages(stream, [message])
       await answers.next()
       await stream.close()
     })
@@ -110,7 +110,7 @@ export class Passage {
       await cutOffAt(stream, AbortSignal.timeout(PATIENCE), async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
           if (message.byteLength === 4) this.#fallBack(network.peer(remotePeer), message.getUint32(0))
-          await sendMessage(stream, message.subarray())
+          await sendMessages(stream, [message.subarray()])
         }
         await stream.close()
       })

@@ -58,28 +58,15 @@ function chunksOf (stream: Stream, maxWaiting: number): AsyncGenerator<Uint8Arra
   })()
 }
 
-/** Sends, and resolves when more may be sent. Rejects when the stream is lost. */
-export function sendMessage (stream: Stream, message: Uint8Array): Promise<void> {
-  return sendBytes(stream, lp.encode.single(message))
-}
-
-/** Like {@link sendMessage}, for messages that already have their length prefix. */
-export async function sendBytes (stream: Stream, bytes: Uint8Array | Uint8ArrayList): Promise<void> {
-  if (stream.send(bytes)) return
+/** Sends messages in one write, and resolves when more may be sent. Rejects when the stream is lost. */
+export async function sendMessages (stream: Stream, messages: readonly Uint8Array[]): Promise<void> {
+  if (stream.send(Buffer.concat([...lp.encode(messages)]))) return
   const drained = Promise.withResolvers<void>()
   const onClose = (): void => { drained.reject(new ConnectionLostError('the peer closed the stream')) }
   stream.addEventListener('drain', () => { drained.resolve() }, { once: true })
   stream.addEventListener('close', onClose, { once: true })
   await drained.promise
   stream.removeEventListener('close', onClose)
-}
-
-/** The sink of a pipe: sends all messages, and then closes this end. */
-export function sendTo (stream: Stream): (messages: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => Promise<void> {
-  return async messages => {
-    for await (const message of messages) await sendMessage(stream, message)
-    await stream.close()
-  }
 }
 
 /** Runs `work` on a stream, which is aborted when the work fails or takes too long. */

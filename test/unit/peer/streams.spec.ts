@@ -3,7 +3,7 @@
 import * as lp from 'it-length-prefixed'
 import { expect } from 'chai'
 import { BackPressure } from '../../../src/peer/fair-turns.js'
-import { messagesOf, sendMessage } from '../../../src/peer/streams.js'
+import { messagesOf, sendMessages } from '../../../src/peer/streams.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
@@ -86,17 +86,17 @@ describe('the messages of a stream', () => {
 
   it('are sent when there is room, and not at all when the stream is lost', async () => {
     const stream = new FakeStream()
-    await sendMessage(stream.stream, Uint8Array.of(1, 2))
+    await sendMessages(stream.stream, [Uint8Array.of(1, 2)])
     expect(stream.sends[0]).to.deep.equal(Uint8Array.of(2, 1, 2))
     stream.accepts = false
     let isSent = false
-    const full = sendMessage(stream.stream, Uint8Array.of(1)).then(() => { isSent = true })
+    const full = sendMessages(stream.stream, [Uint8Array.of(1)]).then(() => { isSent = true })
     await settled()
     expect(isSent).to.equal(false)
     stream.drain()
     await full
     stream.accepts = false
-    const lost = rejection(sendMessage(stream.stream, Uint8Array.of(1)))
+    const lost = rejection(sendMessages(stream.stream, [Uint8Array.of(1)]))
     stream.closeByPeer('close')
     expect((await lost).name).to.equal('ConnectionLostError')
   })
