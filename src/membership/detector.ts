@@ -220,12 +220,9 @@ export class LocalHealth {
  */
 export class ProbeOrder {
   readonly #random: () => number
-  /** Members whose turn is over lie before `#next`. */
-  #order: string[] = []
-  #next = 0
+  /** The members whose turn is still to come in this round, the next one last. */
+  #round: string[] = []
   readonly #known = new Set<string>()
-  /** Members that were deleted since the last shuffle: they may still stand in the order. */
-  readonly #gone = new Set<string>()
 
   /** @param random - from 0 to 1, as Math.random */
   constructor (random: () => number) {
@@ -236,56 +233,39 @@ export class ProbeOrder {
   add (id: string): void {
     if (this.#known.has(id)) return
     this.#known.add(id)
-    // a member that comes and goes must not get a place each time
-    if (this.#gone.delete(id) && this.#order.indexOf(id, this.#next) !== -1) return
-    this.#order.push(id)
-    swap(this.#order, this.#order.length - 1, this.#next + this.#below(this.#order.length - this.#next))
+    this.#insert(this.#round, id)
   }
 
   /** The member is passed over from now on. */
   delete (id: string): void {
-    if (this.#known.delete(id)) this.#gone.add(id)
+    this.#known.delete(id)
+    this.#round = this.#round.filter(other => other !== id)
   }
 
   clear (): void {
     this.#known.clear()
-    this.#gone.clear()
-    this.#order = []
-    this.#next = 0
+    this.#round = []
   }
 
   /** @returns the next eligible member; undefined when there is none */
   next (isEligible: (id: string) => boolean): string | undefined {
-    // the members that are left of this turn, and all of the next turn
-    for (let left = 2 * this.#order.length + this.#known.size; left > 0; left--) {
-      if (this.#next >= this.#order.length) this.#shuffle()
-      const id = this.#order[this.#next++]
-      if (id !== undefined && this.#known.has(id) && isEligible(id)) return id
+    // the members that are left of this round, and all of the next round
+    for (let left = this.#round.length + this.#known.size; left > 0; left--) {
+      if (this.#round.length === 0) for (const id of this.#known) this.#insert(this.#round, id)
+      const id = this.#round.pop() as string
+      if (isEligible(id)) return id
     }
     return undefined
   }
 
   /** Up to `count` different eligible members, at random. */
   sample (count: number, isEligible: (id: string) => boolean): string[] {
-    const ids = [...this.#known].filter(isEligible)
-    for (let i = 0; i < Math.min(count, ids.length); i++) swap(ids, i, i + this.#below(ids.length - i))
+    const ids: string[] = []
+    for (const id of this.#known) if (isEligible(id)) this.#insert(ids, id)
     return ids.slice(0, count)
   }
 
-  #shuffle (): void {
-    this.#order = [...this.#known]
-    this.#gone.clear()
-    this.#next = 0
-    for (let i = this.#order.length - 1; i > 0; i--) swap(this.#order, i, this.#below(i + 1))
+  #insert (list: string[], id: string): void {
+    list.splice(Math.floor(this.#random() * (list.length + 1)), 0, id)
   }
-
-  #below (limit: number): number {
-    return Math.floor(this.#random() * limit)
-  }
-}
-
-function swap (list: string[], i: number, j: number): void {
-  const item = list[i] as string
-  list[i] = list[j] as string
-  list[j] = item
 }
