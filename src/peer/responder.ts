@@ -8,7 +8,6 @@ import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { FairTurns, Inlet } from './fair-turns.js'
 import { Outbox } from './outbox.js'
-import { nextRound } from '../clock.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { toFailure } from '../wire/remote-failure.js'
 import { toKeep } from '../wire/ask.js'
@@ -288,7 +287,8 @@ export class ServedGets {
   /** Lets loads go on for ORPHANED_FOR: a peer whose stream was lost asks again on a new one, and joins them. Then the old callers are aborted. */
   close (reason: Error): void {
     this.#isClosed = true
-    abortLater([...this.#callers.values()], reason, this.#init.clock)
+    const callers = [...this.#callers.values()]
+    if (callers.length > 0) this.#init.clock.setTimeout(() => { for (const caller of callers) caller.abort(reason) }, ORPHANED_FOR)
     this.#callers.clear()
   }
 
@@ -386,19 +386,6 @@ export class Caller implements Abortable {
 
 /** Milliseconds that work goes on for a peer whose stream was lost. */
 const ORPHANED_FOR = 2_000
-
-/** Callers aborted per round of the event loop: each abort ends a load, and there may be thousands. */
-const ABORTED_AT_ONCE = 128
-
-function abortLater (callers: readonly Caller[], reason: Error, clock: Clock): void {
-  if (callers.length > 0) clock.setTimeout(() => { abortFrom(callers, 0, reason) }, ORPHANED_FOR)
-}
-
-function abortFrom (callers: readonly Caller[], first: number, reason: Error): void {
-  const next = first + ABORTED_AT_ONCE
-  for (const caller of callers.slice(first, next)) caller.abort(reason)
-  if (next < callers.length) nextRound(() => { abortFrom(callers, next, reason) })
-}
 
 // ---- what this node answers other members, by the kind of their request ----
 

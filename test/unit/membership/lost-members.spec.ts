@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { settled } from '../../support/fake-clock.js'
-import { startMembership as start, startWith } from '../../support/one-membership.js'
+import { startWith } from '../../support/one-membership.js'
 import { alive, dead } from '../../support/records.js'
 import type { OneMembership } from '../../support/one-membership.js'
 

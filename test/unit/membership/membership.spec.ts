@@ -2,7 +2,6 @@ import { expect } from 'chai'
 import { settled } from '../../support/fake-clock.js'
 import { startMembership as start, startWith } from '../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../support/records.js'
-import { parseRecord } from '../../../src/membership/member-record.js'
 import { TIMINGS } from '../../../src/membership/detector.js'
 
 describe('what a member says of itself', () => {
