@@ -166,7 +166,7 @@ async function look (door: Door, c: DoorContext, { served, key }: RequestedKey):
   const { group } = served
   const found = await group.locate(key)
   const holder = found.cachedAt.toSorted((a, b) => Number(a.where === 'hot') - Number(b.where === 'hot'))[0]?.member ?? found.secondAt[0]
-  // a member of protocol 1.0 does not answer this, nor does a member that has just left
+  // a member of version 0.1 gives no figures, nor does a member that has just left
   const told = holder === undefined ? undefined : await insiderOf(door).figuresOf(holder.peerId.toString(), { past: false, keys: [{ group: group.name, key }] }).catch(() => undefined)
   const held = told?.held[0]
   return c.json({

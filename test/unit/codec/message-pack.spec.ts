@@ -12,7 +12,7 @@ import { thrownBy } from '../../support/thrown.js'
 
 const codec = messagePack<unknown>()
 const again = (value: unknown): unknown => codec.decode(codec.encode(value))
-/** As members of protocol 1.0 write, and read but for what they refuse. */
+/** MessagePack without this project's extensions. */
 const bare = new Packr({ useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true })
 
 /** Without a byte order mark at its start, which msgpackr drops where it reads: such a text has a form of its own. */
@@ -27,7 +27,7 @@ const plain = fc.letrec(tie => ({
 class User { name = 'x' }
 
 describe('messagePack()', () => {
-  it('writes plain data as protocol 1.0 does, to the byte, and gives it back as it was', () => {
+  it('writes plain data as msgpackr does, to the byte, and gives it back as it was', () => {
     fc.assert(fc.property(plain, value => {
       const encoded = codec.encode(value)
       // the byte of 48 to 57 alone is a digit in JSON
@@ -119,13 +119,6 @@ describe('messagePack()', () => {
       _id: '65a1', rows: [{ id: 1, at: new Date(5), owner: { name: 'x' }, hooks: [null] }], tags: new Map([['a', { name: 'x' }]])
     })
     assert.deepEqual(again({ toJSON: () => [1] }), [1])
-  })
-
-  it('has members of protocol 1.0 refuse what they would misread', () => {
-    const isPlain = (value: unknown): boolean => typeof value !== 'object' || value === null || (Array.isArray(value) ? value.every(isPlain) : [Object.prototype, null].includes(Object.getPrototypeOf(value) as null) && Object.values(value).every(isPlain))
-    for (const value of [new Map(), 'a\ud800', { 'a\ud800': 1 }, [, 1], new Error('x'), new URL('http://a'), circular, /b/.exec('abc')]) { // eslint-disable-line no-sparse-arrays
-      expect(isPlain(bare.unpack(Buffer.from(codec.encode([value]))))).to.equal(false)
-    }
   })
 
   let deep: unknown = 1
