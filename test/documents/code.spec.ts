@@ -43,7 +43,7 @@ describe('the code in the documents', function () {
   })
 
   // it may run here: it stays on the loopback interface, on a free port
-  const runnable = snippets.filter(({ code }) => code.includes("listen: ['/ip4/127.0.0.1/tcp/0']") && !code.includes('mdns'))
+  const runnable = snippets.filter(({ code }) => code.includes("listen: ['127.0.0.1:0']") && !code.includes('mdns'))
 
   for (const { name, code } of runnable) {
     it(`runs: ${name}`, async () => {
