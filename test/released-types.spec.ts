@@ -33,7 +33,7 @@ describe('the types of the released version', function () {
       // a class with private members is another one in each version, however alike they are; no program has both
       .filter(text => !text.includes('refers to a different member that cannot be accessed'))
       // the cache and the groups that a program hands to a side door were made by the same version
-      .filter(text => !text.includes("The types of 'cache.group' are incompatible"))
+      .filter(text => !/Types of property 'cache' are incompatible.*is missing the following properties/s.test(text))
       .filter(text => !text.includes("missing the following properties from type 'Group<V>'"))
   }
 

@@ -32,7 +32,8 @@ export function memoize<Args extends unknown[], V> (
     try {
       return group.get(encodeArguments(name, args))
     } catch (err) {
-      return Promise.reject(err as Error)
+      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
+      return Promise.reject(err)
     }
   }
   return Object.assign(memoized, {

@@ -58,7 +58,7 @@ describe('a memoized function', () => {
 
   it('receives equal arguments, and has a result of its own for each of them', async () => {
     const { a, b, runs } = await memoized()
-    const values = [
+    const values: unknown[] = [
       1, '1', 1n, '1n', -1n, 0, -0, 1e21, 0.1, NaN, 'NaN', Infinity, -Infinity, true, 'true', null, 'null', undefined,
       'undefined', '', ':', '":', '1,2', '"1","2"', '\\', '\ud800', '\udc00', '\ufffd', '\ufeff', '\n', 'ü🙂',
       new Date(0), new Date(-8.64e15), '1970-01-01T00:00:00.000Z', 'Date(1970-01-01T00:00:00.000Z)',
