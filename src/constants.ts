@@ -63,8 +63,11 @@ export const TTL_JITTER = 0.1
 export const UNSET_TTL = Number.MAX_VALUE
 /** Failed loads that a group remembers. */
 export const MAX_REMEMBERED_FAILURES = 4_096
-/** Tags of one value. They travel with an 8-bit count, and each with an 8-bit length. */
-export const MAX_TAGS = 64
+/** Tags of one value. */
+export const MAX_TAGS = 1_024
+/** The most tags that protocol 1.2 carries. A value with more never reaches the memory of such a member. */
+export const FEW_TAGS = 64
+/** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255
 
 /**

@@ -102,12 +102,12 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
 }
 
 /** Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates. */
-export function tagsOption (what: string, value: unknown): string[] {
+export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS): string[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
   // not map(), which skips the holes of a sparse array
   const tags = [...new Set(Array.from(value, tag => tagOption(`a tag in ${what}`, tag)))]
-  if (tags.length > MAX_TAGS) refuse(what, `at most ${MAX_TAGS} tags`, value)
+  if (tags.length > max) refuse(what, `at most ${max} tags`, value)
   return tags
 }
 

@@ -7,7 +7,7 @@ export interface ValuePacker {
   /**
    * Adds a value. Its key is in `keys` at `keyAt`, and its bytes are in `values` at `at`.
    *
-   * @returns false = the message is full; undefined = the packer cannot write this key
+   * @returns false = the message is full; undefined = the packer cannot write this key, or so many tags
    */
   add (keys: Memory, keyAt: number, keyLength: number, values: Memory, at: number, length: number, ttl: number, age: number, tags: readonly string[]): boolean | undefined
 }

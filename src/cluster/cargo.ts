@@ -34,7 +34,7 @@ export class Cargo {
   add (key: string): boolean {
     const value = this.#valueOf(key)
     if (value === undefined) return true
-    const bytes = HEAD_BYTES + 3 * key.length + value.bytes.byteLength
+    const bytes = HEAD_BYTES + 3 * key.length + value.tags.join().length + value.bytes.byteLength
     if (this.values.length > 0 && (this.bytes + bytes > MAX_COPIES_BYTES || this.values.length === MAX_CARGO)) return false
     for (const ticket of this.#outlived(this.#group, key, value.tags)) this.#heard.add(ticket)
     this.values.push(value)

@@ -294,7 +294,12 @@ export class Recipient {
     const lots = isOwner ? this.#gifts : this.#copies
     const group = bond === 0 ? undefined : this.#awaited[0]?.group ?? lots.keys().next().value
     const server = group === undefined ? undefined : groups.get(group)
-    const cargo = new Cargo(group ?? '', server?.format ?? '', key => server?.memory.isMoved(key) === isOwner ? server.memory.toSend(key) : undefined, takeOverCheck)
+    const { maxTags } = this.#init.network.peer(this.id)
+    const valueOf = (key: string): SentValue | undefined => {
+      const value = server?.memory.isMoved(key) === isOwner ? server.memory.toSend(key) : undefined
+      return (value?.tags.length ?? 0) > maxTags ? undefined : value
+    }
+    const cargo = new Cargo(group ?? '', server?.format ?? '', valueOf, takeOverCheck)
     const awaited: Awaited[] = []
     while (this.#awaited[0] !== undefined && this.#awaited[0].group === group && cargo.add(this.#awaited[0].key)) awaited.push(this.#awaited.shift() as Awaited)
     const keys: string[] = []

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../clock.js'
-import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
+import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../constants.js'
 import { messageOf } from '../errors.js'
 import { putLast } from '../limits.js'
 import { Company } from './company.js'
@@ -200,8 +200,8 @@ export class KeptValues {
       const mayTake = await this.#init.mayTake()
       if (this.#isOver) return
       const elapsed = clock.now() - writtenAt
-      const values = (records as Array<[string, Uint8Array, number, number, string[]]>)
-        .map(([key, bytes, ttl, age, tags]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
+      const values = (records as Array<[string, Uint8Array, number, number, string[], number?]>)
+        .map(([key, bytes, old, age, tags, ttl = old]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
         .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
       if (mayTake && values.length > 0) isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
       await untilNextRound(clock)
@@ -365,7 +365,10 @@ export class KeptValues {
           await file.add(server.format)
         }
         const before = file.size
-        const written = file.add([value.key, value.bytes, value.ttl, value.age, value.tags])
+        const { ttl, age, tags } = value
+        // version 0.1 cannot send more than FEW_TAGS, so it is made to skip such a value as expired
+        const rest = tags.length > FEW_TAGS ? [-Infinity, age, tags, ttl] : [ttl, age, tags]
+        const written = file.add([value.key, value.bytes, ...rest])
         bytes += file.size - before
         if (written !== undefined) await written
       }

@@ -5,8 +5,8 @@ import { warnOnce } from './warn-once.js'
 /** Call this when a function of the application has returned undefined. It warns once per group, if the function never returns anything. */
 export function warnOfForgottenReturn (group: string, load: (...args: never[]) => unknown): void {
   if (!lacksReturn(Function.prototype.toString.call(load))) return
-  const problem = 'has no `return`, so each of its values is undefined. If that is meant, write `return undefined`'
-  warnOnce('GROUPCACHE_NO_RETURN', group, problem)
+  const advice = 'If that is meant, write `return undefined`'
+  warnOnce('GROUPCACHE_NO_RETURN', group, `has no \`return\`, so each of its values is undefined. ${advice}`)
 }
 
 /** Judges by the function's source text. A bound or built-in function has no source, and is assumed to return something. */

@@ -223,7 +223,7 @@ export class GroupHandle<V> implements Group<V> {
     const entry = group.inMemory(key, now)
     if (entry?.isFresh(now) === true) return group.decode(key, entry)
     this.#init.onMake?.()
-    const said = { ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl), tags: options?.tags === undefined ? undefined : tagsOption('tags', options.tags) }
+    const said = { ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl), tags: tagsOption('tags', options?.tags, Infinity) }
     if (entry !== undefined) {
       group.renew(key, load, said)
       return group.decode(key, entry)

@@ -112,7 +112,7 @@ export class Context<V> extends WithSignal implements LoadContext<V> {
     super(run)
     if (previous !== undefined) this.previous = previous
     this.setTtl = ms => { said.ttl = lifetime('setTtl', ms) }
-    this.setTags = tags => { said.tags = tagsOption('setTags', tags) }
+    this.setTags = tags => { said.tags = tagsOption('setTags', tags, Infinity) }
   }
 }
 
@@ -124,6 +124,6 @@ export class ContextOfMany extends WithSignal implements ManyContext {
   constructor (run: LoadRun, saidOf: (key: unknown) => Said | undefined) {
     super(run)
     this.setTtl = (key, ms) => { (saidOf(key) ?? {}).ttl = lifetime('setTtl', ms) }
-    this.setTags = (key, tags) => { (saidOf(key) ?? {}).tags = tagsOption('setTags', tags) }
+    this.setTags = (key, tags) => { (saidOf(key) ?? {}).tags = tagsOption('setTags', tags, Infinity) }
   }
 }

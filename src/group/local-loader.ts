@@ -5,7 +5,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { AsyncResource } from 'node:async_hooks'
 import { isMap, isNativeError } from 'node:util/types'
 import { nextRound as inNextRound, untilNextRound, within } from '../clock.js'
-import { FEW_KEYS, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT, TTL_JITTER, UNSET_TTL } from '../constants.js'
+import { FEW_KEYS, MAX_BATCH_KEYS, MAX_TAGS, TAKE_OVER_TIMEOUT, TTL_JITTER, UNSET_TTL } from '../constants.js'
 import { LoadError, messageOf, show } from '../errors.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { outsideButTraced } from '../outside.js'
@@ -361,6 +361,11 @@ export class LocalLoader<V> {
       if (run.abortedWith !== undefined) throw new LoadError({ group, key, cause: run.abortedWith })
       return encoder.encode(key, value)
     })
+    if (tags.length > MAX_TAGS) {
+      const problem = `gave ${show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
+      warnOnce('GROUPCACHE_TOO_MANY_TAGS', group, problem)
+      return { bytes, ttl: 0, tags: NO_TAGS, isForNow: true }
+    }
     return { bytes, ttl: jittered(ttl ?? settings.ttl, random), tags, isForNow: ttl === 0, took: (clock.now() - run.begin) / keys }
   }
 

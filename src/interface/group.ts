@@ -49,8 +49,8 @@ export interface LoadContext<V = unknown> {
    */
   setTtl (this: void, ttl: Duration): void
   /**
-   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. At most 64 tags of 255
-   * bytes. To be called before the loader settles.
+   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. Each has at most 255 bytes.
+   * A value with more than 1,024 tags is returned, but not cached. To be called before the loader settles.
    *
    * @throws InvalidParametersError
    */

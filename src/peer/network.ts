@@ -1,7 +1,7 @@
 // The other processes that this node deals with: one Peer object each, kept for as long as anything known about it matters.
 
 import { AbortError } from '@libp2p/interface'
-import { BRIEF_FALLBACK, MAX_MEMBERS, LEASE, MAX_PEER_STREAMS } from '../constants.js'
+import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_MEMBERS, MAX_PEER_STREAMS } from '../constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { peerIdOf } from './addresses.js'
 import { Rooms } from '../wire/rooms.js'
@@ -413,6 +413,10 @@ export class Peer implements Other {
   }
 
   // ---- the state of contact ----
+
+  get maxTags (): number {
+    return this.#link.open?.maxTags ?? FEW_TAGS
+  }
 
   /** The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values. */
   get lease (): Lease | undefined {

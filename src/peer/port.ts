@@ -34,6 +34,8 @@ export interface Other {
   readonly lastContact: number | undefined
   /** The peer's host says that nothing listens there any more: the process is gone, with all that it held. */
   readonly isGone: boolean
+  /** The most tags of a value that the peer is known to accept. */
+  readonly maxTags: number
   /** Asks for a value without creating a promise. `receiver` may be called before this returns. */
   ask (group: string, key: string, ask: Ask, receiver: Receiver): void
   /**

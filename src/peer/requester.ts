@@ -4,7 +4,7 @@ import { listenShortly } from '../libp2p/short-cut.js'
 import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, ProtocolViolationError } from '../errors.js'
 import { FrameReader } from '../wire/frame-reader.js'
-import { FrameType, failedFrame, idOf, typeOf, readBare, readFailure, readValue } from '../wire/frames.js'
+import { FrameType, failedFrame, idOf, maxTagsOn, readBare, readFailure, readValue, typeOf } from '../wire/frames.js'
 import { PING, readFrame, writeFrame } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { Contact, Silence, SilenceWatch } from './contact.js'
@@ -111,6 +111,10 @@ export class Requester {
     for (const end of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(end, lost)
   }
 
+  get maxTags (): number {
+    return maxTagsOn(this.#stream)
+  }
+
   get pending (): number {
     return this.#open.size
   }
@@ -166,7 +170,8 @@ export class Requester {
   /** Sends any request but a GET. */
   call<Q, A> (message: Message<Q, A>, question: Q): Promise<OrFailure<A>> {
     if (this.#isInVain(message)) return Promise.reject(silent(this.#contact.lease.peer))
-    const call = new Call(message, question)
+    const instead = message.withinTags?.(question, this.maxTags)
+    const call = new Call(instead === undefined ? message : { ...message, ...instead }, question)
     if (message.type === PING.type) this.#lastPing = call
     this.#send(call, message.isUrgent === true ? undefined : message.lane === 'requests' ? MAX_PENDING_REQUESTS : Infinity)
     return call.answer

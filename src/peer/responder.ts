@@ -3,7 +3,7 @@
 import { AbortError } from '@libp2p/interface'
 import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, REJOIN_TIME, UNREAD_PATIENCE } from '../constants.js'
 import { GroupNotFoundError, ProtocolViolationError, messageOf } from '../errors.js'
-import { FrameType, idOf, readBare, readGet, readTrace, typeOf, Status, idAfter } from '../wire/frames.js'
+import { FrameType, Status, idAfter, idOf, maxTagsOn, readBare, readGet, readTrace, typeOf } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
 import { FairTurns, Inlet } from './fair-turns.js'
@@ -80,7 +80,7 @@ export class Responder {
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
     this.#replies = new Replies(this.#outbox)
-    this.#gets = new ServedGets({ peer, lane: lanes.requests, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
+    this.#gets = new ServedGets({ peer, maxTags: maxTagsOn(stream), lane: lanes.requests, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
     this.#ready = ready
     ready?.then(() => {
       this.#ready = undefined
@@ -254,6 +254,8 @@ export class Replies {
 export interface ServedGetsInit {
   /** The peer id of the other end. */
   peer: string
+  /** The most tags of a value that the other end can read. */
+  maxTags: number
   lane: Lane
   answers: Answerers
   clock: Clock
@@ -323,14 +325,23 @@ export class ServedGets {
     if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return
     try {
       const value = this.#isReady ? this.#ask(key, question, caller) : this.#askWhenReady(key, question, caller)
-      if (!(value instanceof Promise)) replies.value(id, value)
+      if (!(value instanceof Promise)) this.#reply(id, question, value)
       else {
         this.#callers.set(id, caller)
-        replies.answerLater(lane, id, key.length, value, value => { replies.value(id, value) }, () => { this.#callers.delete(id) })
+        replies.answerLater(lane, id, key.length, value, value => { this.#reply(id, question, value) }, () => { this.#callers.delete(id) })
       }
     } catch (err) {
       replies.fail(id, err)
     }
+  }
+
+  /** A peer that cannot read the tags must not keep the value, for it would miss their removal. */
+  #reply (id: number, { ask }: SharedQuestion, value: Value | undefined): void {
+    const { replies, maxTags } = this.#init
+    if (value === undefined || value.tags.length <= maxTags) replies.value(id, value)
+    else if (ask === 'get' || ask === 'forwarded') replies.value(id, { ...value, tags: [], mayKeep: false })
+    else if (ask === 'load' || ask === 'reload') replies.value(id, { ...value, tags: [], mayKeep: false, ttl: 0 })
+    else replies.value(id, undefined)
   }
 
   #ask (key: string, { ask, group, trace }: SharedQuestion, caller: Caller): ReturnType<Answerers['get']> {

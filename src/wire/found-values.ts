@@ -7,7 +7,7 @@
 
 import { MAX_PACKED_BYTES, copyWords } from '../cache/arena.js'
 import { SharedBytes } from '../codec/built-in.js'
-import { MAX_BATCH_KEYS, MAX_NAME_BYTES } from '../constants.js'
+import { FEW_TAGS, MAX_BATCH_KEYS, MAX_NAME_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { COPY_LIMIT } from './frame-writer.js'
 import { FieldReader, Flag, readTags, ttlCode, ttlOf } from './frames.js'
@@ -49,8 +49,9 @@ export class FoundWriter {
     this.#count++
   }
 
-  /** @param from - holds the value, starting at `at` @returns false, having written nothing, if the value is too long or the answer is full */
+  /** @param from - holds the value, starting at `at` @returns false, having written nothing, if the value is too long, has many tags, or the answer is full */
   add (from: Memory, at: number, length: number, ttl: number, tags: readonly string[], isPopular: boolean): boolean {
+    if (tags.length > FEW_TAGS) return false
     const tagBytes = tags.length === 0 ? 0 : tags.reduce((sum, tag) => sum + 1 + Buffer.byteLength(tag), 1)
     const start = this.#end
     const valueEnd = start + HEAD_BYTES + padded(length)

@@ -2,10 +2,13 @@
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
-import { DEFAULT_FORMAT, MAX_ALL_LONG_BYTES, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LONG_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../constants.js'
+import { DEFAULT_FORMAT, MAX_ALL_LONG_BYTES, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LONG_BYTES, MAX_NAME_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../constants.js'
 import { OverloadedError } from '../errors.js'
 import { cutText } from './remote-failure.js'
-import { FieldWriter, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, askCode, idAfter, ttlCode, writeText } from './frames.js'
+import {
+  DETAILED, FieldWriter, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES,
+  askCode, idAfter, ttlCode, writeTags, writeText
+} from './frames.js'
 import { Room } from './rooms.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
@@ -15,6 +18,8 @@ const BUFFER_BYTES = 64 * 1024
 export const COPY_LIMIT = MAX_PACKED_BYTES
 const FLAGS_AND_TTL_BYTES = 5
 const NO_FRAME = -1
+/** Reused for the tags of each value. */
+const tagFields = new FieldWriter()
 
 export class FrameWriter {
   /** Bytes written and not yet taken, excluding frames that are sent in parts. */
@@ -85,7 +90,8 @@ export class FrameWriter {
 
   /** @throws RangeError when the value or its tags are more than a frame takes, OverloadedError when too many large ones wait; nothing is written then */
   value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular }: Value): void {
-    const tagBytes = tags.length === 0 ? 0 : lengthOfTags(tags)
+    const tagField = tags.length === 0 ? undefined : writeTags(tagFields.clear(), tags).bytes
+    const tagBytes = tagField?.length ?? 0
     const formatFlag = format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format
     const formatBytes = formatFlag === Flag.format ? 1 + Buffer.byteLength(format) : 0
     if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
@@ -95,26 +101,21 @@ export class FrameWriter {
     const lengthAt = this.#head(FrameType.value, id, FLAGS_AND_TTL_BYTES + tagBytes + formatBytes + (isCopied ? bytes.byteLength : 0))
     this.#buffer[this.#end] = (mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0) | formatFlag
     let at = this.#buffer.writeUInt32BE(ttlCode(ttl), this.#end + 1)
-    if (tagBytes > 0) {
-      this.#buffer[at++] = tags.length
-      for (const tag of tags) {
-        const length = writeText(this.#buffer, tag, at + 1)
-        this.#buffer[at] = length
-        at += 1 + length
-      }
-    }
+    at += tagField?.copy(this.#buffer, at) ?? 0
     if (formatBytes > 0) {
       this.#buffer[at] = formatBytes - 1
       at += 1 + writeText(this.#buffer, format, at + 1)
     }
+    if (length > MAX_UNCUT_BYTES) {
+      // many tags make the frame of a short value long
+      const head = Buffer.from(this.#buffer.subarray(lengthAt + LENGTH_BYTES, at))
+      this.#long.add(id, head, isCopied ? new Uint8Array(bytes) : bytes)
+      this.#end = lengthAt
+      return
+    }
     if (isCopied) {
       this.#buffer.set(bytes, at)
       this.#finish(lengthAt, at + bytes.byteLength)
-      return
-    }
-    if (length > MAX_UNCUT_BYTES) {
-      this.#long.add(id, Buffer.from(this.#buffer.subarray(lengthAt + LENGTH_BYTES, at)), bytes)
-      this.#end = lengthAt
       return
     }
     this.#finish(lengthAt, at, bytes.byteLength)
@@ -258,16 +259,6 @@ export class FrameWriter {
 
 function tooLong (group: string, key: string): RangeError {
   return new RangeError(`expected a group of at most ${MAX_NAME_BYTES} bytes and a key of at most ${MAX_KEY_BYTES}, got ${Buffer.byteLength(group)} and ${Buffer.byteLength(key)}`)
-}
-
-/** Bytes that the count and the tags take. @throws RangeError when there are too many, or one is too long */
-function lengthOfTags (tags: readonly string[]): number {
-  if (tags.length > MAX_TAGS) throw new RangeError(`expected at most ${MAX_TAGS} tags, got ${tags.length}`)
-  return tags.reduce((sum, tag) => {
-    const length = Buffer.byteLength(tag)
-    if (length > MAX_TAG_BYTES) throw new RangeError(`expected a tag of at most ${MAX_TAG_BYTES} bytes, got ${length}`)
-    return sum + 1 + length
-  }, 1)
 }
 
 // ---- frames that are too long to be sent at once ----

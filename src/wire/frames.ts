@@ -10,16 +10,20 @@
 //   FAILED   status u8 · message, UTF-8
 //   PART     left u32 · piece          of a longer frame, without its length; `left` bytes of it follow
 //
-//   group, tag = length u8 · UTF-8      key = length u16 · UTF-8      tags = count u8 · tag*
+//   group, tag = length u8 · UTF-8      key = length u16 · UTF-8      tags = count u8 · [count u16, if that is 255] · tag*
 
 import { isAscii, isUtf8 } from 'node:buffer'
-import { DEFAULT_FORMAT, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL } from '../constants.js'
+import {
+  DEFAULT_FORMAT, FEW_TAGS, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES,
+  MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL
+} from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { AsciiKeys } from '../tables/ascii-keys.js'
 import type { KeyList } from '../tables/ascii-keys.js'
 import type { OverloadedError } from '../errors.js'
 import type { Carrier } from '../tracing.js'
 import type { Ask, Value } from './ask.js'
+import type { Stream } from '@libp2p/interface'
 
 export const FrameType = { get: 1, cancel: 7, trace: 9, part: 64, value: 129, miss: 130, failed: 132 } as const
 
@@ -52,7 +56,7 @@ const NO_END = 0xffffffff
 /** Stands for {@link UNSET_TTL}. */
 const UNSET = NO_END - 2
 /** The fields before the value in the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its length. */
-const MAX_SET_HEAD_BYTES = 1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 1 + MAX_TAGS * (1 + MAX_TAG_BYTES)
+const MAX_SET_HEAD_BYTES = 1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 3 + MAX_TAGS * (1 + MAX_TAG_BYTES)
 /** Limit on a frame, after its parts are put together. */
 export const MAX_FRAME_BYTES = HEAD_BYTES + MAX_SET_HEAD_BYTES + MAX_VALUE_BYTES
 
@@ -144,8 +148,22 @@ export function readKeys (fields: FieldReader): string[] {
   return keys
 }
 
+/** In place of an 8-bit count of tags: the count follows in 16 bits. */
+const LONG_COUNT = 255
+
+/** @throws RangeError when there are too many tags, or one is too long */
+export function writeTags (fields: FieldWriter, tags: readonly string[]): FieldWriter {
+  if (tags.length > MAX_TAGS) throw new RangeError(`expected at most ${MAX_TAGS} tags, got ${tags.length}`)
+  if (tags.length < LONG_COUNT) fields.u8(tags.length)
+  else fields.u8(LONG_COUNT).u16(tags.length)
+  for (const tag of tags) fields.shortText(tag)
+  return fields
+}
+
 export function readTags (fields: FieldReader): string[] {
-  const count = fields.u8()
+  const short = fields.u8()
+  const count = short === LONG_COUNT ? fields.u16() : short
+  if (short > count) throw new ProtocolViolationError(`a count of ${count} tags in 16 bits, expected it in 8`)
   if (count > MAX_TAGS) throw new ProtocolViolationError(`${count} tags of a value, expected at most ${MAX_TAGS}`)
   const tags: string[] = []
   for (let i = 0; i < count; i++) tags.push(fields.shortText())
@@ -415,7 +433,12 @@ export class FieldWriter {
 }
 
 /** The versions of the request protocol, the newest first. The opener of a stream offers all, and the peer picks one. */
-const VERSIONS = ['1.2.0'] as const
+const VERSIONS = ['1.3.0', '1.2.0'] as const
+
+/** The most tags of a value on a stream. A relayed stream has version 1.2, because its other end may be that old. */
+export function maxTagsOn ({ protocol }: Pick<Stream, 'protocol'>): number {
+  return protocol.endsWith('/1.2.0') ? FEW_TAGS : MAX_TAGS
+}
 
 /** The protocol ids for a cluster's request streams. @param prefix - the common beginning of all the cluster's protocol ids */
 export function requestProtocols (prefix: string): string[] {

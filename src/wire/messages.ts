@@ -5,13 +5,16 @@
 // 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
 
 import { MAX_PACKED_BYTES } from '../cache/arena.js'
-import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_TAGS, MAX_VALUE_BYTES } from '../constants.js'
+import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES } from '../constants.js'
 import { ProtocolViolationError } from '../errors.js'
 import { stringsOf } from '../tables/ascii-keys.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from './figures.js'
 import { COPY_LIMIT } from './frame-writer.js'
 import { FoundValues, nothingFound } from './found-values.js'
-import { FieldReader, FieldWriter, HEAD_BYTES, MAX_UNCUT_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, typeOf } from './frames.js'
+import {
+  FieldReader, FieldWriter, HEAD_BYTES, MAX_UNCUT_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, typeOf,
+  writeTags
+} from './frames.js'
 import type { Lease } from '../cache/lease.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { KeyList } from '../tables/ascii-keys.js'
@@ -53,6 +56,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   mayBeLarge? (question: Question): boolean
   /** See Receiver.waits in peer/port.ts. */
   readonly waits?: 'briefly'
+  /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
+  withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
   /** The group and key to name in errors. */
   subject? (question: Question): { group: string, key?: string }
 }
@@ -127,9 +132,8 @@ export const SET: Message<Setting, number> = {
   type: 10,
   write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags, format } }) => {
     if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
-    if (tags.length > MAX_TAGS) throw new RangeError(`expected at most ${MAX_TAGS} tags, got ${tags.length}`)
-    fields.shortText(format).u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key).u8(tags.length)
-    for (const tag of tags) fields.shortText(tag)
+    fields.shortText(format).u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key)
+    writeTags(fields, tags)
     return bytes
   },
   // the value's bytes are a view of the frame: copy them to keep them
@@ -146,7 +150,15 @@ export const SET: Message<Setting, number> = {
   answer: DIGEST,
   lane: 'requests',
   mayBeLarge: ({ replacement }) => replacement.bytes.byteLength > MAX_SMALL_BYTES,
+  withinTags: ({ replacement }, maxTags) => replacement.tags.length > maxTags ? SET_AS_REMOVE : undefined,
   subject: ({ replacement }) => replacement
+}
+
+/** Only removes the previous value. */
+const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
+  type: REMOVE.type,
+  write: (fields, { hop, ticket, replacement: { group, key } }) =>
+    REMOVE.write(fields, { hop, ticket, removal: { kind: 'keys', group, keys: [key] } })
 }
 
 /** As {@link SET}, but answered as soon as the value is stored. */
@@ -218,8 +230,7 @@ export const SETTLE: Message<Settlement, boolean> = {
   write: (fields, { group, id, made }) => {
     fields.shortText(group).f64(id).u8(made === undefined ? 0 : 1)
     if (made === undefined) return undefined
-    fields.u32(ttlCode(made.ttl)).shortText(made.format).u8(made.tags.length)
-    for (const tag of made.tags) fields.shortText(tag)
+    writeTags(fields.u32(ttlCode(made.ttl)).shortText(made.format), made.tags)
     return made.bytes
   },
   // the value's bytes are a view of the frame, as in a SET
@@ -232,6 +243,9 @@ export const SETTLE: Message<Settlement, boolean> = {
   answer: WHETHER,
   lane: 'requests',
   mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES,
+  withinTags: ({ group, id, made }, maxTags) => (made?.tags.length ?? 0) > maxTags
+    ? { type: SETTLE.type, write: fields => SETTLE.write(fields, { group, id }) }
+    : undefined,
   subject: ({ group }) => ({ group })
 }
 
@@ -350,8 +364,7 @@ export const COPY: Message<Copies, Copied> = {
     const { values } = copies
     writeHead(fields, copies, values.length)
     for (const [i, { key, bytes, ttl, age, tags }] of values.entries()) {
-      fields.text(key).u32(ttlCode(ttl)).f64(age).u8(tags.length)
-      for (const tag of tags) fields.shortText(tag)
+      writeTags(fields.text(key).u32(ttlCode(ttl)).f64(age), tags)
       if (i < values.length - 1 || bytes.byteLength <= MAX_PACKED_BYTES) fields.longBytes(bytes)
       else {
         // a large last value has its own buffer, so it is sent without copying

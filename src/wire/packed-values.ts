@@ -1,6 +1,6 @@
 // Writes many values in the layout of COPY (messages.ts), straight from the arena: an object per value would cost more than sending it.
 
-import { MAX_COPIES_BYTES } from '../constants.js'
+import { FEW_TAGS, MAX_COPIES_BYTES } from '../constants.js'
 import { ASCII_END, ttlCode } from './frames.js'
 import type { Memory } from '../cache/arena.js'
 import type { ValuePacker } from '../cache/estate.js'
@@ -20,6 +20,7 @@ export class PackedValues implements ValuePacker {
   }
 
   add (keys: Memory, keyAt: number, keyLength: number, values: Memory, at: number, length: number, ttl: number, age: number, tags: readonly string[]): boolean | undefined {
+    if (tags.length > FEW_TAGS) return undefined
     const buffer = this.#buffer
     const view = this.#view
     const tagBytes = tags.length === 0 ? 0 : tags.reduce((sum, tag) => sum + 1 + Buffer.byteLength(tag), 0)

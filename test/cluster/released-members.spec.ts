@@ -2,10 +2,13 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { addressOf, keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
 import { rejection } from '../support/thrown.js'
+import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
@@ -122,6 +125,92 @@ describe('members of the last release and of today', function () {
     const { group } = await join('new', 'b')
     await leave(old)
     expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map((key, i) => i < 50 ? origin.get(key) : 'set'))
+  })
+
+  describe('with values that have more tags than the release accepts', () => {
+    const tags = Array.from({ length: 300 }, (_, i) => `product-${i}`)
+    const keys = KEYS.slice(0, 30)
+    let version: number
+    beforeEach(() => { version = 1 })
+
+    /** The release refuses so many tags, so its own loader caches nothing. */
+    const pagesAt = (node: StandaloneGroupcache, isNew: boolean): Group<number> => node.group<number>('pages', {
+      copies: 2,
+      staleWhileRevalidate: 60_000,
+      load: (_key, { setTags, setTtl }) => {
+        if (isNew) setTags(tags)
+        else setTtl(0)
+        return version
+      }
+    })
+
+    async function expectRemovable (remover: Group<number>, ...groups: Array<Group<number>>): Promise<void> {
+      version++
+      await remover.removeByTag('product-299')
+      for (const group of groups) expect(await group.getMany(keys)).to.deep.equal(keys.map(() => version))
+    }
+
+    it('answer every get, and none with a removed value, while members come and go', async () => {
+      const first = await join('new', 'a')
+      const today = pagesAt(first.node, true)
+      await today.getMany(keys)
+      const released = pagesAt((await join('released', 'b')).node, false)
+      expect(await released.getMany(keys)).to.deep.equal(keys.map(() => 1))
+      await expectRemovable(today, released, today)
+      await expectRemovable(released, released, today)
+      await leave(first)
+      await expectRemovable(released, released)
+    })
+
+    it('lose the previous value in a set, and keep no value that its tags would not remove', async () => {
+      const released = (await join('released', 'a')).node.group<number>('written')
+      const today = (await join('new', 'b')).node.group<number>('written')
+      const [set, stored, made] = keys.filter(key => today.owner(key).name === 'a') as [string, string, string]
+      await today.setMany([[set, 0], [stored, 0]])
+      await today.set(set, 1, { tags })
+      await today.set(stored, 1, { tags, wait: 'owner' })
+      expect(await today.getOrSet(made, () => 1, { tags })).to.equal(1)
+      expect(await released.getMany([set, stored, made])).to.deep.equal([undefined, undefined, undefined])
+      expect(await released.getOrSet(made, () => 2, { timeout: 10_000 })).to.equal(2)
+    })
+
+    it('get them through a store of the release, which does not keep them', async () => {
+      const listen = ['/ip4/127.0.0.1/tcp/0']
+      await using store = await create.released({ cluster, store: true, discovery: [], listen })
+      const app = await startNode({ cluster, weight: 0, discovery: [bootstrap([addressOf(store)])] })
+      await app.ready({ members: 2 })
+      const today = pagesAt(app, true)
+      expect(await today.getMany(keys)).to.deep.equal(keys.map(() => 1))
+      await expectRemovable(today, today)
+    })
+
+    it('take them from a folder only if they can send their tags', async () => {
+      const folder = await mkdtemp(`${tmpdir()}/groupcache-tags-`)
+      const run = async (version: Version, work: (group: Group<number, undefined>) => Promise<void>): Promise<void> => {
+        await using node = await create[version]({ cluster, folder, discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
+        const group = node.group<number>('written')
+        await node.ready({ members: 1 })
+        await work(group)
+      }
+      try {
+        await run('new', async group => {
+          await group.set('few', 1)
+          await group.setMany([['many', 1], ['removed', 1]], { tags })
+          await group.set('removed', 1, { tags: [...tags, 'last'] })
+        })
+        await run('new', async group => {
+          await until(() => group.stats().items === 3)
+          await group.removeByTag('last')
+          expect(await group.getMany(['few', 'many', 'removed'])).to.deep.equal([1, 1, undefined])
+        })
+        await run('released', async group => {
+          await until(() => group.stats().items > 0)
+          expect(await group.getMany(['few', 'many'])).to.deep.equal([1, undefined])
+        })
+      } finally {
+        await rm(folder, { recursive: true })
+      }
+    })
   })
 
   it('find values and removals of a group that a third member lacks', async () => {

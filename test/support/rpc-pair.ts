@@ -51,7 +51,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
       network: new Network({
-        protocols: ['/test/rpc/1.2.0'],
+        protocols: ['/test/rpc/1.3.0'],
         timeout,
         dialler: {
           openStream: async (): Promise<Stream> => {
@@ -85,7 +85,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
 /** The peers of a node that opens no streams for requests. */
 export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Network>[0]> = {}): Network {
   return new Network({
-    protocols: ['/test/rpc/1.2.0'],
+    protocols: ['/test/rpc/1.3.0'],
     timeout: 10_000,
     dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed' },
     registrar: { handle: async () => {}, unhandle: async () => {} },

@@ -206,7 +206,7 @@ describe('tags', () => {
     [[5], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got 5'],
     [['\ud800'], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got "\\ud800"'],
     [[longestTag + 'x'], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got a string of 129 characters'],
-    [Array.from({ length: 65 }, (_, i) => `t${i}`), 'tags: expected at most 64 tags, got an array of 65']
+    [Array.from({ length: 1_025 }, (_, i) => `t${i}`), 'tags: expected at most 1024 tags, got an array of 1025']
   ] as const) {
     it(`are refused otherwise: ${message}`, () => { expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message) })
   }

@@ -39,7 +39,7 @@ const anId = (random: Random): number => random.chance(0.95) ? 1 + random.int(8)
 
 const aTicket = (random: Random): number => random.chance(0.9) ? random.int(2 ** 40) : random.pick([0, 2 ** 53 - 1])
 const aTtl = (random: Random): number => random.pick([0, 1, 5_000, Infinity, random.int(2 ** 32)])
-const tags = (random: Random): string[] => random.list(random.chance(0.1) ? 64 : 2, () => random.text(12))
+const tags = (random: Random): string[] => random.list(random.chance(0.1) ? 300 : 2, () => random.text(12))
 
 function aRemoval (random: Random): Removal {
   const group = random.pick(GROUPS)

@@ -51,6 +51,7 @@ export class FakeNetwork implements Ring, Others {
     return {
       id,
       peerId: PEER_ID,
+      maxTags: 64,
       lease: this.leases.get(id),
       lastContact: this.contacts.get(id),
       isGone: this.gone.has(id),

@@ -2,7 +2,7 @@ import { AbortError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_TRACE_BYTES } from '../../../src/constants.js'
+import { MAX_MESSAGE_BYTES, MAX_TAG_BYTES, MAX_TRACE_BYTES } from '../../../src/constants.js'
 import { CodecError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ProtocolViolationError, ValueTooLargeError } from '../../../src/errors.js'
 import { FrameType, Status, readFailure } from '../../../src/wire/frames.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
@@ -204,7 +204,7 @@ describe('the answering end of a stream', () => {
 
   it('fails what cannot be sent, and goes on', async () => {
     const tags = ['t'.repeat(MAX_TAG_BYTES + 1)]
-    const { stream } = start({ get: (_peer, _group, key) => key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags: Array<string>(MAX_TAGS + 1).fill('t') }) })
+    const { stream } = start({ get: (_peer, _group, key) => key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags }) })
     stream.receive(Buffer.concat([get(1, 'sync'), get(2, 'async'), ping(3)]))
     await settled()
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])

@@ -213,7 +213,7 @@ describe('frames', () => {
     it('do not carry more tags than a value may have', () => {
       const tags = Array<string>(MAX_TAGS + 1).fill('')
       expect(() => written(frames => { frames.value(1, { ...plain(Uint8Array.of()), tags }) })).to.throw(RangeError)
-      expect(() => readValue(Buffer.from([FrameType.value, 0, 0, 0, 1, 4, 0, 0, 0, 5, tags.length, ...tags.map(() => 0)]))).to.throw(ProtocolViolationError)
+      expect(() => readValue(Buffer.from([FrameType.value, 0, 0, 0, 1, 4, 0, 0, 0, 5, 255, tags.length >> 8, tags.length & 255, ...tags.map(() => 0)]))).to.throw(ProtocolViolationError)
     })
   })
 

@@ -1,0 +1,74 @@
+// How many tags a value may have.
+
+import { expect } from 'chai'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
+import type { GroupOptions } from '../../src/index.js'
+
+function tagsOf (count: number, length = 0): string[] {
+  return Array.from({ length: count }, (_, i) => `t${i}`.padEnd(length, '.'))
+}
+
+/** A loader that counts its calls. */
+function tagging (tags: string[]): GroupOptions<number> {
+  let loads = 0
+  return { load: (_key, { setTags }) => { setTags(tags); return ++loads } }
+}
+
+describe('the tags of a value', () => {
+  useVirtualTime()
+
+  for (const tags of [tagsOf(65), tagsOf(255), tagsOf(1_024, 255)]) {
+    const last = tags.at(-1) as string
+
+    it(`may be ${tags.length} when it is loaded: it is cached and copied, and the last tag removes it`, async () => {
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const { a, b, c } = await cluster.group(tagging(tags))
+      const [key, other] = cluster.keys(2, 'b') as [string, string]
+      expect([await a.get(key), await c.getMany([key, other])]).to.deep.equal([1, [1, 2]])
+      expect([a, b, c].map(group => group.peek(key))).to.deep.equal([1, 1, 1])
+      await c.removeByTag(last)
+      expect([a, b, c].map(group => group.peek(key))).to.deep.equal([undefined, undefined, undefined])
+    })
+
+    it(`may be ${tags.length} in set and getOrSet`, async () => {
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const { a, c } = await cluster.group<string>({ load: undefined })
+      const keys = cluster.keys(2, 'b') as [string, string]
+      await a.set(keys[0], 'set', { tags })
+      await a.getOrSet(keys[1], () => 'made', { tags })
+      expect(await c.getMany(keys)).to.deep.equal(['set', 'made'])
+      await a.removeByTag(last)
+      expect(await c.getMany(keys)).to.deep.equal([undefined, undefined])
+    })
+  }
+
+  it('may be more than 1,024: callers get the value, it is not cached, and one warning says why', async () => {
+    const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), tagsOf(1_025)]
+    const { a, b } = await cluster.group({ ...tagging(tags), staleWhileRevalidate: 60_000 })
+    const key = cluster.key('b')
+    const warnings = await warningsOf('GROUPCACHE_TOO_MANY_TAGS', async () => {
+      expect([await a.get(key), await a.get(key), await b.get(key)]).to.deep.equal([1, 2, 3])
+      for (const made of [8, 9]) expect(await a.getOrSet(key, () => made, { tags })).to.equal(made)
+    })
+    expect(warnings).to.have.length(1)
+    expect(warnings[0]).to.include('1025 tags, so it is not cached: the limit is 1024')
+    expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
+  })
+
+  for (const end of ['stop', 'kill'] as const) {
+    it(`stay with it, however many, after a ${end} of its owner`, async () => {
+      const [cluster, tags] = [await startCluster(['a', 'b']), tagsOf(1_024)]
+      const { a } = await cluster.group({ ...tagging(tags), hot: false, copies: end === 'kill' ? 2 : 1 })
+      const key = cluster.key('b')
+      await a.get(key)
+      await sleep(1_000)
+      await cluster[end]('b')
+      expect(await a.get(key)).to.equal(1)
+      await a.removeByTag('t1023')
+      expect(await a.get(key)).to.equal(2)
+    })
+  }
+})
