@@ -438,7 +438,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     if (id === this.peerId.toString()) return this.#figures.tell(question)
     const figures = await this.#cluster.core.network.peer(id).call(FIGURES, question)
-    if (figures === undefined) throw new UnsupportedProtocolError('the member runs version 0.1')
+    if ('isOld' in figures) throw new UnsupportedProtocolError('the member runs version 0.1')
     return figures
   }
 

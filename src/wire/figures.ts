@@ -3,7 +3,8 @@
 
 import { messagePack } from '../codec/message-pack.js'
 import { ProtocolViolationError } from '../errors.js'
-import type { FieldReader, FieldWriter } from './frames.js'
+import { FieldReader } from './frames.js'
+import type { FieldWriter } from './frames.js'
 
 /** Counts of the last half minute. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
@@ -108,6 +109,9 @@ export interface Figures {
   readonly news?: News
 }
 
+/** What is read of the figures of version 0.1, which have another form. */
+export interface OldFigures { readonly isOld: true, readonly groups: ReadonlyArray<{ readonly name: string }> }
+
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */
   readonly past: boolean
@@ -140,14 +144,14 @@ const codec = messagePack<unknown>()
 /** The first byte of a MessagePack map is at least this. The figures of version 0.1 begin with a smaller one. */
 const FIRST_MAP_BYTE = 0x80
 
-export function writeFigures (_fields: FieldWriter, figures: Figures | undefined): Uint8Array {
+export function writeFigures (_fields: FieldWriter, figures: Figures | OldFigures): Uint8Array {
   return codec.encode(figures)
 }
 
-/** @returns undefined for the figures of version 0.1, which have another form @throws ProtocolViolationError */
-export function readFigures (fields: FieldReader): Figures | undefined {
+/** @throws ProtocolViolationError */
+export function readFigures (fields: FieldReader): Figures | OldFigures {
   const bytes = fields.rest()
-  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return undefined
+  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return readOld(new FieldReader(bytes, 0))
   try {
     const figures = codec.decode(bytes)
     if (isFigures(figures)) return figures as Figures
@@ -155,6 +159,28 @@ export function readFigures (fields: FieldReader): Figures | undefined {
     // reported below
   }
   throw new ProtocolViolationError('figures that cannot be read')
+}
+
+/** Version 0.1 writes its version, runtime, numbers and waits; then for each group its name, numbers, slowest loads and last failure. */
+function readOld (fields: FieldReader): OldFigures {
+  const skipList = (skipKey?: () => unknown): void => {
+    for (let left = fields.u8(); left > 0; left--) {
+      skipKey?.()
+      fields.f64()
+    }
+  }
+  fields.shortText()
+  fields.shortText()
+  skipList()
+  skipList(() => fields.u8())
+  const groups = Array.from({ length: fields.u16() }, () => {
+    const name = fields.shortText()
+    skipList()
+    skipList(() => fields.text())
+    fields.text()
+    return { name }
+  })
+  return { isOld: true, groups }
 }
 
 type Validator = (value: unknown) => boolean

@@ -18,7 +18,7 @@ import {
 import type { Lease } from '../cache/lease.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { KeyList } from '../tables/ascii-keys.js'
-import type { Figures, FiguresQuestion } from './figures.js'
+import type { Figures, FiguresQuestion, OldFigures } from './figures.js'
 import type { FrameWriter } from './frame-writer.js'
 import type { PackedValues } from './packed-values.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from './removal.js'
@@ -410,7 +410,7 @@ export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: 
 export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24 }
 
 /** Asks a member for its figures, once a second while somebody looks at the asker's page; see metrics/figures.ts. */
-export const FIGURES: Message<FiguresQuestion, Figures | undefined> = {
+export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
   name: 'figures',
   type: 21,
   write: writeQuestion,

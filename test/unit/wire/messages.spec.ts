@@ -7,7 +7,7 @@ import { stringsOf } from '../../../src/tables/ascii-keys.js'
 import { FoundWriter } from '../../../src/wire/found-values.js'
 import { FrameReader } from '../../../src/wire/frame-reader.js'
 import { FrameWriter } from '../../../src/wire/frame-writer.js'
-import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../src/wire/frames.js'
+import { FieldWriter, HEAD_BYTES, MAX_FRAME_BYTES } from '../../../src/wire/frames.js'
 import { written } from '../../support/fake-stream.js'
 import { thrownBy } from '../../support/thrown.js'
 import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, readFrame, writeFrame } from '../../../src/wire/messages.js'
@@ -277,6 +277,13 @@ describe('figures of a member', () => {
       const question = { ...wanted, keys: [{ group: 'g', key: 'ké' }] }
       expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, isOld: false, ...question })
     }
+  })
+
+  it('of version 0.1 give the names of the groups', () => {
+    const fields = new FieldWriter().shortText('0.1.0').shortText('Node.js').u8(1).f64(5).u8(1).u8(3).f64(2).u16(2)
+    for (const name of ['users', 'pages']) fields.shortText(name).u8(2).f64(1).f64(2).u8(1).text('slow').f64(9).text('failure')
+    const frame = frameOf(frames => { frames.frame(FIGURES.answer.type, 1, fields.u8(0).u8(0).u8(0).bytes) })
+    expect(readFrame(FIGURES.answer, frame)).to.deep.equal({ isOld: true, groups: [{ name: 'users' }, { name: 'pages' }] })
   })
 
   it('are refused when a field is missing or of another type, and not for a field that is unknown', () => {
