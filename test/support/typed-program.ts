@@ -1,6 +1,5 @@
 // Compiled by types.spec.ts, and never run.
 
-import type { SideDoorOptions } from '../../src/side-door/options.js'
 import type { Groupcache, Group, GroupOptions } from '../../src/index.js'
 declare const cache: Groupcache
 interface User { id: string, role: 'a' | 'b' }
@@ -67,10 +66,3 @@ declare const query: (id: number) => PromiseLike<User[]>
 export const queried: User[] = await cache.memoize('thenable', query)(1)
 const either = cache.memoize('either', (id: number) => id === 0 ? null : bank.rate('EUR'))
 export const maybe: number | null = await either(1)
-
-export const servedGroups: SideDoorOptions['groups'] = {
-  loaded,
-  withoutLoader: cache.group<User>('without a loader'),
-  fromMap: cache.group('from a Map', { loadMany: ids => new Map(ids.map(id => [id, id.length])) }),
-  pages: { origin: 'http://127.0.0.1/{key}' }
-}
