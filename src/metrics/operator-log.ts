@@ -25,7 +25,7 @@ interface OperatorLogInit {
 }
 
 /** What a structured log gets with a line, besides `code` and `cluster`. */
-type Fields = Readonly<Record<string, string | number | undefined>>
+type LogFields = Readonly<Record<string, string | number | undefined>>
 
 interface LoggedTrouble {
   readonly since: number
@@ -76,7 +76,7 @@ export class OperatorLog {
   readonly warn = (message: string, { code }: { code: string }): void => { this.#emit('warn', code, message) }
 
   /** Logs a change in the answers that callers get. If the log is off, emits a warning of Node instead. */
-  tell (level: 'info' | 'warn', code: string, message: string, fields?: Fields): void {
+  tell (level: 'info' | 'warn', code: string, message: string, fields?: LogFields): void {
     if (this.#init.log === false) this.#emitByNode(level, code, message)
     else this.#emit(level, code, message, fields)
   }
@@ -114,11 +114,11 @@ export class OperatorLog {
     }
   }
 
-  #say (level: 'info' | 'warn', code: string, text: string, fields: Fields): void {
+  #say (level: 'info' | 'warn', code: string, text: string, fields: LogFields): void {
     this.#emit(level, code, `cluster ${show(this.#init.cluster)}: ${text}`, fields)
   }
 
-  #emit (level: 'info' | 'warn', code: string, line: string, fields?: Fields): void {
+  #emit (level: 'info' | 'warn', code: string, line: string, fields?: LogFields): void {
     const { log, cluster } = this.#init
     if (log === false) return
     if (log === undefined) this.#emitByNode(level, code, line)
@@ -133,7 +133,7 @@ export class OperatorLog {
 }
 
 /** pino takes fields before the message and winston after it, but both have child loggers that add them. */
-function withFields (log: GroupcacheLog & { child?: (fields: Fields) => GroupcacheLog }, fields: Fields): GroupcacheLog {
+function withFields (log: GroupcacheLog & { child?: (fields: object) => GroupcacheLog }, fields: object): GroupcacheLog {
   return typeof log.child === 'function' ? log.child(fields) : log
 }
 
