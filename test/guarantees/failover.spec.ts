@@ -123,14 +123,23 @@ describe('a get', () => {
       expect([a, b, c].map(group => group.stats()).map(({ gets, peerGets, serverGets }) => [gets, peerGets, serverGets])).to.deep.equal([[1, 1, 0], [0, 1, 1], [0, 0, 1]])
     })
 
-    it('may be answered from a copy, which is not copied again', async () => {
+    it('is answered from a copy or with the owner\'s answer, and neither is copied again', async () => {
       const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
       await cluster.setRing(['b'], 'a')
       const { a, b, c } = await cluster.group()
-      const [key, ...batch] = cluster.keys(3, 'c', 'b', 'a') as [string, ...string[]]
+      const [key, forwarded, ...batch] = cluster.keys(4, 'c', 'b', 'a') as [string, string, ...string[]]
       await b.getMany([key, ...batch])
-      await Promise.all([a.get(key), a.getMany(batch)])
-      expect([a.stats().peerHits, a.stats().hotItems, c.stats().serverGets]).to.deep.equal([3, 0, 3])
+      await Promise.all([a.get(key), a.get(forwarded), a.getMany(batch)])
+      expect([a.stats().peerHits, a.stats().hotItems, c.stats().serverGets]).to.deep.equal([4, 0, 4])
+    })
+
+    it('leaves no copy of the answer of a successor that takes itself for the owner', async () => {
+      const cluster = await startCluster(['a', 'b', 'x'], MANUAL)
+      await cluster.setRing(['a'], 'b')
+      const { a } = await cluster.group()
+      const key = cluster.key('x', 'b')
+      await cluster.kill('x')
+      expect([await a.get(key), a.peek(key)]).to.deep.equal([`${key} from b`, undefined])
     })
 
     it('is aborted at the member that it was forwarded to', async () => {

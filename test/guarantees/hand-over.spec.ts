@@ -220,7 +220,7 @@ describe('hand-over:', () => {
   })
 
   it('a replica answers for an owner that is silent, whether the successor has it or a member in another zone', async () => {
-    const cluster = await startCluster(['a', 'b', 'c'], name => ({ zone: name === 'c' ? 'west' : 'east' }))
+    const cluster = await startCluster(['a', 'b', 'c'], name => ({ ...MANUAL, zone: name === 'c' ? 'west' : 'east' }))
     const { a, b, c } = await cluster.group({ copies: 2, hot: false })
     const keys = [cluster.key('a', 'b'), cluster.key('a', 'c')]
     await a.getMany(keys)

@@ -2,7 +2,9 @@
 
 import { expect } from 'chai'
 import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../src/constants.js'
+import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
+import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, eventually, isPending, sleep } from '../support/virtual-time.js'
 
@@ -14,17 +16,17 @@ describe('a process that was paused', () => {
   it('answers neither callers nor members before all others have told what it missed, and keeps the rest', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
     const { a, b, c } = await cluster.group({ load: new CountingOrigin().load })
-    const keys = cluster.keys(2, 'a') as [string, string]
+    const keys = cluster.keys(4, 'a') as [string, string, ...string[]]
     for (const key of keys) await a.get(key)
-    const releases = [cluster.hold('b', 'a'), cluster.hold('b', 'c')]
+    const release = cluster.hold('b', 'a')
     const removed = b.remove(keys[0])
     cluster.stall(MAX_STANDSTILL)
-    expect(keys.map(key => a.peek(key))).to.deep.equal([undefined, undefined])
-    const gets = [a.getMany(keys), a.get(keys[1]), c.get(keys[1])]
+    expect(keys.filter(key => a.peek(key) !== undefined)).to.deep.equal([])
+    const gets = [a.getMany(keys), a.get(keys[1]), c.get(keys[1]), c.getMany(keys.slice(2))]
     expect(await isPending(Promise.race(gets), 200)).to.equal(true)
-    for (const release of releases) release()
+    release()
     await removed
-    expect(await Promise.all(gets)).to.deep.equal([['v3', 'v2'], 'v2', 'v2'])
+    expect(await Promise.all(gets)).to.deep.equal([['v5', 'v2', 'v3', 'v4'], 'v2', 'v2', ['v3', 'v4']])
   })
 
   it('drops everything when a member does not tell in time, but not for a member that is dead', async () => {
@@ -63,6 +65,22 @@ describe('a process that was paused', () => {
     await origin.finish(2)
     await origin.finish(1)
     expect([await before, await after, a.peek(key)]).to.deep.equal(['v1', 'v2', 'v2'])
+  })
+
+  it('does not fall back on a stale value when a load fails that began before the pause', async () => {
+    const cluster = await startCluster(['a', 'b'], MANUAL)
+    const origin = new CountingOrigin()
+    const { a } = await cluster.group({ load: origin.load, ttl: 1_000, staleIfError: 60_000 })
+    const key = cluster.key('a')
+    await a.get(key)
+    cluster.age(1_000)
+    origin.isSlow = origin.isDown = true
+    const failed = rejection(a.get(key))
+    await sleep()
+    cluster.hold('b', 'a')
+    cluster.stall(MAX_STANDSTILL)
+    await origin.finish(2)
+    expect(await failed).to.be.instanceOf(LoadError)
   })
 
   it('shows a loader no previous value before it has resynced', async () => {
