@@ -1,11 +1,12 @@
 // How long values, local copies, stale values and failures are served.
 
 import { expect } from 'chai'
+import { LEASE } from '../../src/constants.js'
 import { show } from '../../src/errors.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import type { Group, LoadContext } from '../../src/index.js'
 import type { TestGroupOptions, VirtualCluster } from '../support/virtual-cluster.js'
@@ -100,11 +101,23 @@ describe('expiry:', () => {
       expect([await gets, b.stats().items, a.stats().hotItems]).to.deep.equal([['v3', 'v3', 'v3'], 0, 0])
     })
 
-    it('that is set with a ttl of 0 leaves neither the new value nor the old one', async () => {
+    it('that is set with a ttl of 0 replaces the old value, and is served only as a stale one', async () => {
       const { a, b } = await createGroups()
       await a.get(key)
       await a.set(key, 'set', { ttl: 0 })
       expect([b.peek(key), a.peek(key), await a.get(key)]).to.deep.equal([undefined, undefined, 'v2'])
+      const stale = await createGroups({ staleWhileRevalidate: 1_000 })
+      await stale.a.set(key, 'set', { ttl: 0 })
+      expect([await stale.b.get(key), stale.b.stats().staleHits]).to.deep.equal(['set', 1])
+    })
+
+    it('is served from a copy beyond one lease, although nobody asks the owner meanwhile', async () => {
+      // gossip membership would renew the lease with its probes
+      cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+      const { a } = await createGroups()
+      await a.get(key)
+      await sleep(3 * LEASE)
+      expect(a.peek(key)).to.equal('v1')
     })
 
     it('fails to load when the loader gives a ttl that is no duration', async () => {

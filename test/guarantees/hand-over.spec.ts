@@ -70,6 +70,8 @@ describe('hand-over:', () => {
       await groups.b.get(reloaded)
       await cluster.add('a')
       expect(await groups.a.getMany([set, reloaded, stale])).to.deep.equal(['set', `${reloaded} from b`, `${stale} from a`])
+      // the value is sent unasked first, and then asked for
+      await sleep(1_000)
       expect([await numbers.a.get(set), numbers.a.stats().takenOver]).to.deep.equal([5, 0])
     })
 

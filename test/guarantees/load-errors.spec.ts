@@ -1,6 +1,7 @@
 // What callers see when a loader throws or hangs.
 
 import { expect } from 'chai'
+import { STAND_IN_TTL } from '../../src/constants.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { ODD_THROWS, rejection } from '../support/thrown.js'
@@ -27,6 +28,17 @@ describe('a loader', () => {
     expect(await a.get(key)).to.equal(`${key} from a`)
     expect(b.stats()).to.include({ loads: 1, loadErrors: 1 })
     expect(a.stats()).to.include({ loads: 1, loadErrors: 0, peerGets: 1, peerErrors: 1, items: 0 })
+  })
+
+  it('that ran in place of the owner has its value kept for a few seconds, or for its ttl if that is shorter', async () => {
+    for (const [ttl, kept] of [[Infinity, STAND_IN_TTL], [100, 100]] as const) {
+      const { a } = await cluster.group(name => name === 'b' ? { load: fail } : { ttl })
+      await a.get(key)
+      cluster.age(0.9 * kept - 1)
+      expect(a.peek(key)).to.equal(`${key} from a`)
+      cluster.age(0.1 * kept + 1)
+      expect(a.peek(key)).to.equal(undefined)
+    }
   })
 
   it('that fails at both gives the caller\'s error as the cause, and the owner\'s as `earlier`', async () => {

@@ -22,6 +22,8 @@ describe('a process that was paused', () => {
     const removed = b.remove(keys[0])
     cluster.stall(MAX_STANDSTILL)
     expect(keys.filter(key => a.peek(key) !== undefined)).to.deep.equal([])
+    // member c has resynced by then
+    await sleep()
     const gets = [a.getMany(keys), a.get(keys[1]), c.get(keys[1]), c.getMany(keys.slice(2))]
     expect(await isPending(Promise.race(gets), 200)).to.equal(true)
     release()
