@@ -95,7 +95,7 @@ describe('limits:', () => {
     const [group, other] = [await alone({ load: origin.load, loadTimeout: 100 }), await alone({})]
     const caller = new AbortController()
     const keys = numbers(64)
-    for (const end of [() => { caller.abort() }, () => sleep(100), () => origin.finish()]) {
+    for (const end of [async () => { caller.abort() }, () => sleep(100), () => origin.finish()]) {
       const options = caller.signal.aborted ? {} : caller
       const waiting = [...Array.from({ length: MAX_WAITING_GETS / 64 - 1 }, () => group.getManySettled(keys, options)), Promise.allSettled(keys.map(key => group.get(key, options)))]
       await sleep()
