@@ -135,10 +135,6 @@ export const MAX_SERVED_BYTES = 64 * 1024 * 1024
 export const MAX_PEER_STREAMS = 4
 /** Connections of one peer. Peers that dial each other at once have two for a moment, and some connections may be dead unnoticed. */
 export const MAX_PEER_CONNECTIONS = 8
-/** This node stops waiting for a peer that has read none of its queued bytes for this long. */
-export const MAX_UNREAD_TIME = 10_000
-/** When a peer has read nothing for this long, this node stops reading its requests: their answers would only queue up, too. */
-export const UNREAD_PATIENCE = 500
 /** Bytes that wait to be written to one connection, below its streams. This limits libp2p's own messages to a peer that does not read. */
 export const MAX_CONNECTION_BYTES = 64 * 1024 * 1024
 /**

@@ -1,15 +1,10 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
 import { afterPromises, nextRound, rightAfter } from '../clock.js'
-import { ConnectionLostError } from '../errors.js'
 import { hasCopiedAll } from '../libp2p/short-cut.js'
 import { FrameWriter } from '../wire/frame-writer.js'
-import type { Clock, Timer } from '../clock.js'
 import type { Room } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
-
-/** How long the other side may read nothing while something waits for it. */
-export interface Patience { readonly clock: Clock, readonly ms: number }
 
 export interface OutboxInit {
   /** Room for large values, shared by all streams of the node. */
@@ -20,8 +15,6 @@ export interface OutboxInit {
   onSent?: () => void
   /** Some of what had to wait was sent. */
   onDrained?: () => void
-  /** Default: no limit. */
-  patience?: Patience
 }
 
 export class Outbox {
@@ -30,27 +23,18 @@ export class Outbox {
   readonly #onFailure: (err: Error) => void
   readonly #onSent: () => void
   readonly #onDrained: () => void
-  readonly #patience: Patience | undefined
-  /** Set while the stream is full, and a while longer. */
-  #timer: Timer | undefined
-  /** Bytes that the stream was given. */
-  #given = 0
-  /** How many of those bytes the stream had sent at the last check (−1 = no check was needed), and since when that number has not grown. */
-  #sent = -1
-  #sentSince = -Infinity
   /** Frames written since the last flush. */
   #written = 0
   #isScheduled = false
   #isBlocked = false
   #isContinued = false
 
-  constructor (stream: Stream, { room, onFailure, onSent = () => {}, onDrained = () => {}, patience }: OutboxInit) {
+  constructor (stream: Stream, { room, onFailure, onSent = () => {}, onDrained = () => {} }: OutboxInit) {
     this.frames = new FrameWriter(room)
     this.#stream = stream
     this.#onFailure = onFailure
     this.#onSent = onSent
     this.#onDrained = onDrained
-    this.#patience = patience
     // the stream sends its own buffer in a microtask; our frames must come after that
     stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
   }
@@ -58,18 +42,6 @@ export class Outbox {
   /** Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame. */
   get waiting (): number {
     return this.frames.byteLength + this.#stream.writeBufferLength
-  }
-
-  /** Milliseconds since this method first saw that the other side reads nothing of what waits for it; 0 = nothing has to wait. */
-  unreadFor (): number {
-    if (!this.#isBlocked || this.#patience === undefined) return 0
-    const sent = this.#given - this.#stream.writeBufferLength
-    const now = this.#patience.clock.now()
-    if (sent !== this.#sent) {
-      this.#sent = sent
-      this.#sentSince = now
-    }
-    return now - this.#sentSince
   }
 
   /** To be called after each frame written: sends when this tick's work is done, or when `most` frames wait. */
@@ -101,13 +73,9 @@ export class Outbox {
     if (this.#isBlocked || this.frames.byteLength + this.frames.longBytes === 0) return
     try {
       // 'drain' comes in a later tick than the send that asked for it
-      const bytes = this.frames.take()
-      this.#given += bytes.byteLength
-      this.#isBlocked = !this.#stream.send(bytes)
+      this.#isBlocked = !this.#stream.send(this.frames.take())
       if (hasCopiedAll(this.#stream)) this.frames.rewind()
       this.#onSent()
-      if (this.#isBlocked) this.#watch()
-      else this.#sent = -1
       if (this.frames.longBytes > 0) this.#flushLater()
     } catch (err) {
       this.#onFailure(err as Error)
@@ -116,21 +84,7 @@ export class Outbox {
 
   /** Nothing is sent any more. */
   close (): void {
-    if (this.#timer !== undefined) this.#patience?.clock.clearTimeout(this.#timer)
-    this.#timer = undefined
     this.frames.close()
-  }
-
-  /** 'drain' says that the connection has room again, not that this stream's peer has read anything: so a timer checks how much was sent. */
-  #watch (): void {
-    if (this.#patience === undefined || this.#timer !== undefined) return
-    const { clock, ms } = this.#patience
-    this.#timer = clock.setTimeout(() => {
-      this.#timer = undefined
-      if (!this.#isBlocked) return
-      if (this.unreadFor() >= ms) this.#onFailure(new ConnectionLostError(`the peer has read nothing for ${ms} ms`))
-      else this.#watch()
-    }, ms - this.unreadFor())
   }
 
   /** Sends the next part of a large value in the next round of the event loop, so that other work gets a turn. */
@@ -147,8 +101,6 @@ export class Outbox {
     if (this.#isBlocked && this.#stream.writeBufferLength === 0) {
       this.#isBlocked = false
       this.flush()
-      // this wait is over, and must not count towards the next one
-      if (!this.#isBlocked) this.#sent = -1
     }
     this.#onDrained()
   }

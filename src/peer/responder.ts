@@ -1,7 +1,7 @@
 // The answering end of a stream. What is in memory is answered in the tick the request came in.
 
 import { AbortError } from '@libp2p/interface'
-import { MAX_OUTBOX_BYTES, MAX_UNREAD_TIME, REJOIN_TIME, UNREAD_PATIENCE } from '../constants.js'
+import { MAX_OUTBOX_BYTES, REJOIN_TIME } from '../constants.js'
 import { GroupNotFoundError, ProtocolViolationError, messageOf } from '../errors.js'
 import { FrameType, Status, idAfter, idOf, maxTagsOn, readBare, readGet, readTrace, typeOf } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
@@ -74,7 +74,6 @@ export class Responder {
     this.#onClose = onClose
     this.#outbox = new Outbox(stream, {
       room: rooms?.outgoing,
-      patience: { clock, ms: MAX_UNREAD_TIME },
       onFailure: err => { this.close(err) },
       onSent: () => { this.#touch() },
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
@@ -94,7 +93,7 @@ export class Responder {
       onFrame: frame => this.#onFrame(frame),
       onLeftOut: id => { this.#replies.fail(id, leftOut()) },
       onTurn: () => { this.#outbox.flush() },
-      isBehind: () => this.#outbox.waiting > MAX_OUTBOX_BYTES || this.#outbox.unreadFor() >= UNREAD_PATIENCE,
+      isBehind: () => this.#outbox.waiting > MAX_OUTBOX_BYTES,
       onFailure: err => { this.close(err) }
     })
     const end = (): void => { this.close(new Error('the peer closed the stream')) }

@@ -7,8 +7,7 @@ import type { Attack } from '../attack.js'
 export const neverReads: Attack = {
   name: 'large values never read',
   mayHold: { bytes: 576 * MIB, because: 'MAX_LONG_BYTES of values that wait, and MAX_OUTBOX_BYTES' },
-  isCutOff: true,
-  ms: 14_000,
+  ms: 4_000,
   run: async target => {
     let n = 0
     while (!target.isOver) {

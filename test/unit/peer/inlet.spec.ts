@@ -1,7 +1,7 @@
 // What a peer has sent, beside what others have.
 
 import { expect } from 'chai'
-import { MAX_OUTBOX_BYTES, UNREAD_PATIENCE } from '../../../src/constants.js'
+import { MAX_OUTBOX_BYTES } from '../../../src/constants.js'
 import { FRAMES_PER_TURN, FairTurns } from '../../../src/peer/fair-turns.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
@@ -107,20 +107,5 @@ describe('the reading end of a stream of requests', () => {
     await settled()
     await untilDone()
     expect(busy.stream.frames.map(({ id }) => id)).to.deep.equal(Array.from({ length: FLOOD }, (_, id) => id))
-  })
-
-  it('does not read from who reads nothing, until it reads', async () => {
-    busy.stream.accepts = false
-    busy.stream.writeBufferLength = 1_000
-    busy.stream.receive(gets(0, 1))
-    await clock.advance(UNREAD_PATIENCE)
-    busy.stream.receive(gets(1, 1))
-    expect(busy.stream.isPaused).to.equal(true)
-    busy.stream.receive(gets(2, 1))
-    busy.stream.writeBufferLength = 0
-    busy.stream.drain()
-    await settled()
-    await untilDone()
-    expect([busy.stream.isPaused, busy.stream.frames.map(({ id }) => id)]).to.deep.equal([false, [0, 1, 2]])
   })
 })

@@ -2,7 +2,6 @@
 
 import { setImmediate as nextRound } from 'node:timers/promises'
 import { expect } from 'chai'
-import { MAX_UNREAD_TIME, UNREAD_PATIENCE } from '../../../src/constants.js'
 import { FRAMES_PER_TURN, FairTurns } from '../../../src/peer/fair-turns.js'
 import { Lane } from '../../../src/peer/lane.js'
 import { FrameReader } from '../../../src/wire/frame-reader.js'
@@ -83,22 +82,5 @@ describe('the writing end of a stream', () => {
     await settled()
     expect(answered).to.deep.equal(Array.from({ length: KEYS + 1 }, (_, id) => id))
     expect(closed).to.have.lengthOf(0)
-  })
-
-  it('does not read from who reads nothing, and gives it up in the end, however much room its connection has', async () => {
-    const { stream, clock, answered, closed } = start()
-    stream.onData(gets(0, 200))
-    for (let ms = 0; ms < UNREAD_PATIENCE; ms += 100) {
-      stream.drain()
-      await clock.advance(100)
-    }
-    stream.onData(gets(200, 1))
-    expect([stream.readStatus, answered.length]).to.deep.equal(['paused', Math.floor(WINDOW / VALUE.bytes.byteLength)])
-    for (let ms = UNREAD_PATIENCE; ms < MAX_UNREAD_TIME && closed.length === 0; ms += 100) {
-      stream.drain()
-      await clock.advance(100)
-    }
-    expect(closed.map(String)).to.deep.equal([`ConnectionLostError: the peer has read nothing for ${MAX_UNREAD_TIME} ms`])
-    expect(clock.timers).to.equal(0)
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS, MAX_UNREAD_TIME } from '../../../src/constants.js'
+import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../../src/constants.js'
 import { FrameType, Status, readFailure } from '../../../src/wire/frames.js'
 import { Requester } from '../../../src/peer/requester.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
@@ -75,45 +75,6 @@ describe('the answering end of a stream and its limits', () => {
     const fit = Math.floor(MAX_SERVED_BYTES / MAX_KEY_BYTES)
     for (let i = 0; i <= fit; i++) stream.receive(written(frames => { frames.get(i, 'get', 'g', key) }))
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
-  })
-
-  it('gives up who reads nothing of what waits for it, whatever the connection does; and not who reads a little', async () => {
-    const { stream, clock } = start()
-    stream.accepts = false
-    stream.writeBufferLength = 1_000
-    stream.receive(get(1))
-    await clock.advance(MAX_UNREAD_TIME - 1)
-    // the connection has room for others: nothing was read here
-    stream.drain()
-    stream.accepts = false
-    await settled()
-    stream.receive(get(2))
-    expect(stream.abortedWith).to.equal(undefined)
-    stream.writeBufferLength = 500
-    await clock.advance(MAX_UNREAD_TIME)
-    expect(stream.abortedWith).to.equal(undefined)
-    await clock.advance(MAX_UNREAD_TIME)
-    expect(stream.abortedWith?.name).to.equal('ConnectionLostError')
-    expect(clock.timers).to.equal(0)
-  })
-
-  it('holds against nobody how long something had to wait an earlier time', async () => {
-    const { stream, clock } = start()
-    stream.accepts = false
-    stream.writeBufferLength = 1_000
-    stream.receive(get(1))
-    // all was sent, and something comes that needs no answer before the stream says so
-    await clock.advance(10)
-    stream.writeBufferLength = 0
-    stream.receive(written(frames => { frames.bare(FrameType.cancel, 2) }))
-    stream.drain()
-    await clock.advance(3 * MAX_UNREAD_TIME)
-    // of what is answered now, as long as the first one, nothing has been sent yet
-    stream.accepts = false
-    stream.writeBufferLength = stream.sends[0]?.byteLength ?? NaN
-    stream.receive(get(3))
-    await clock.advance(MAX_UNREAD_TIME / 2)
-    expect([stream.abortedWith, stream.isPaused]).to.deep.equal([undefined, false])
   })
 
   it('is not taken for dead while it works on more than it reads: slow loads never time out', async () => {
