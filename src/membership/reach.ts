@@ -27,7 +27,7 @@ export interface ReachInit {
   /** Whether this node has ever reached a member, or was reached by it. @default it has */
   hasMet?: ((id: string) => boolean) | undefined
   transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'isCrowded' | 'pingBy'>
-  /** This node cannot reach a member that `via` reaches. Called once for each member, until the two are connected again. @default nobody is told */
+  /** This node cannot reach a member that `via` reaches. Called after each failed dial. @default nobody is told */
   onApart?: ((id: string, via: string) => void) | undefined
 }
 
@@ -35,8 +35,6 @@ export class Reach {
   readonly #init: ReachInit
   /** For each member that has no connection to this node, a member that is connected to both. At most MAX_MEMBERS. */
   readonly #ways = new Map<string, string>()
-  /** Members that this node has tried to reach, and cannot. */
-  readonly #apart = new Set<string>()
   /** For each member that the others were asked about: how often lately, and their answer if the last search found no way. At most MAX_MEMBERS. */
   readonly #searches = new Map<string, { readonly count: LeakyCount, last: Hearsay | undefined }>()
 
@@ -58,13 +56,11 @@ export class Reach {
   /** Forgets the relay to a member: there is a direct connection now, or this node no longer deals with it. */
   forget (id: string): void {
     this.#ways.delete(id)
-    this.#apart.delete(id)
     this.#searches.delete(id)
   }
 
   clear (): void {
     this.#ways.clear()
-    this.#apart.clear()
     this.#searches.clear()
   }
 
@@ -83,9 +79,6 @@ export class Reach {
     const { transport, onApart } = this.#init
     if (transport.isConnected(id)) return
     this.lead(id, via)
-    if (this.#apart.has(id)) return
-    this.#apart.add(id)
-    if (this.#apart.size > MAX_MEMBERS) this.#apart.delete(this.#apart.values().next().value as string)
     onApart?.(id, via)
   }
 

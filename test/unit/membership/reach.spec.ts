@@ -65,9 +65,9 @@ describe('a member that refuses a connection', () => {
 })
 
 describe('a member that only others reach', () => {
-  it('is told of once, and again when the two were connected meanwhile', async () => {
+  it('is reported, and has a relay until the two are connected', async () => {
     const { reach, told } = start({ a: 'answers' })
-    for (let i = 0; i < 3; i++) await reach.unreached('x')
+    await reach.unreached('x')
     expect([told, reach.way('x')]).to.deep.equal([['x by a'], 'a'])
     reach.forget('x')
     expect(reach.way('x')).to.equal(undefined)
