@@ -273,8 +273,7 @@ export class LocalLoader<V> {
       isUp = await retry(Math.floor(random() * rest.length), 1)
       if (!isUp) gathering.probes.left--
     }
-    const half = Math.ceil(rest.length / 2)
-    while (isUp && mayRetry()) await retry(0, half)
+    for (const count of [Math.ceil(rest.length / 2), Infinity]) if (isUp && mayRetry()) await retry(0, count)
     for (const key of rest) gathering.wanted.get(key)?.fail(new LoadError({ group, key, cause: failure.cause }))
     return false
   }

@@ -292,7 +292,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   /** Takes a peer off this node's ring until `addPeer` or `setPeers` names it again, whatever discovery finds. A peer that is not a member is kept off the ring in the same way. An address of no known peer is ignored. */
   removePeer (peer: string | PeerId | Multiaddr): Promise<void>
   /**
-   * Makes the ring this node and `peers`: connects to the new ones, removes those not listed.
+   * Makes the ring this node and `peers`: connects to the new ones, removes those not listed. With manual
+   * membership the ring changes once, when every dial has succeeded or failed.
    *
    * @throws AggregateError for the peers that could not be added; the other changes still apply
    */

@@ -75,7 +75,7 @@ describe('a process without the loader of a group that others load', () => {
     const { web, worker, ids } = members(cluster)
     await until(() => ids.every(id => worker.owner(id).name !== 'n2'))
     cluster.nodes[2]?.group<User>('users', { replace: true, ttl: 3_600_000, load: async id => ({ id, by: 2 }) })
-    // for a moment after the change, gets go through the members that owned its keys before, and may be loaded there
+    // until the others have heard of its loader, they load its keys
     let nth = 0
     await until(async () => (await web[0]?.get(cluster.keyOwnedBy(2, nth++)))?.by === 2)
     expect(web[0]?.owner(cluster.keyOwnedBy(2)).name).to.equal('n2')

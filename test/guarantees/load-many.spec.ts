@@ -68,7 +68,7 @@ describe('a call of loadMany', () => {
     const { a } = await (await sharedCluster('a', 'b', 'c')).group<string>({
       loadMany: (ids, { setTags }) => {
         for (const id of ids) setTags(Number(id), [`tag ${id}`])
-        return new Map(ids.map(id => [Number(id), `row ${id}`])) as never
+        return new Map(ids.map(id => [Number(id), `row ${id}`]))
       }
     })
     expect(await a.getMany(['1', '2'])).to.deep.equal(['row 1', 'row 2'])
