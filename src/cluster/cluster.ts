@@ -99,7 +99,7 @@ export class Cluster {
     const isManual = init.membership === 'manual'
     // a peer that the user names becomes a member, whatever it runs
     const application = isManual ? undefined : init.application
-    const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone, label: init.label }) }
+    const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), lease: 'held', ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone, label: init.label }) }
     this.#refused = new RefusedPeers(application, other => { this.#refuse(other) })
     this.#cachesHere = application === undefined
       ? undefined
@@ -125,7 +125,7 @@ export class Cluster {
       isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
       takePlace: isManual || init.label === undefined || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
-      strangers: () => this.#gossip?.strangers ?? [],
+      membership: () => this.#members,
       network: {
         protocols: requestProtocols(prefix),
         relayProtocol: `${prefix}/relay/1.2.0`,
@@ -249,6 +249,7 @@ export class Cluster {
     const { groups, isStore } = this.#init
     // a store announces no groups, so all members take it to have every group
     if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
+    void this.core.updateLease()
   }
 
   /** Joins the cluster once this node knows where it listens. @returns whether it takes part now; false = it was stopped meanwhile */

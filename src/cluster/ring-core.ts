@@ -15,7 +15,7 @@ import { Replicator } from './replicator.js'
 import { Roster } from './roster.js'
 import { Succession } from './succession.js'
 import { pause, within } from '../clock.js'
-import { LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../constants.js'
+import { LEASE, LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../constants.js'
 import { GroupRing } from './view.js'
 import type { GroupServer, FormerOwner, Peers } from '../group/peers.js'
 import type { Member } from '../interface/group.js'
@@ -55,8 +55,8 @@ export interface RingCoreInit extends RosterInit {
   network: Pick<NetworkInit, 'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'>
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
-  /** See {@link Membership.strangers}. */
-  strangers: () => readonly string[]
+  /** With manual membership there are no strangers, and no changes to announce. */
+  membership: () => Pick<Membership, 'self' | 'get'> & Partial<Pick<Membership, 'strangers' | 'take'>>
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
 }
@@ -87,7 +87,7 @@ export class RingCore {
       answers: this.#answers(),
       onPeer: id => this.coherence.onPeer(id)
     })
-    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: init.strangers, ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
+    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: () => init.membership().strangers ?? [], lacksLease: id => init.membership().get(id)?.lease === 'none', ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })
@@ -173,16 +173,30 @@ export class RingCore {
   /** From now on gets are answered. */
   open (): void {
     this.view.isOpen = true
-    this.serveGuests(true)
     this.coherence.start()
     this.roster.past.start()
     this.replicator.start()
     this.succession.start()
   }
 
-  /** Says whether the groups may answer with values that other members own. */
-  serveGuests (mayServe: boolean): void {
-    for (const { memory } of this.#init.groups.values()) memory.servesGuests = mayServe
+  /**
+   * Gives up this member's lease while it keeps no values: it has weight 0, and each of its groups has `hot: false` and
+   * an owner elsewhere. A lease that it takes again counts only after the removals that did not wait for it have ended.
+   */
+  async updateLease (): Promise<void> {
+    const { self, groups, clock } = this.#init
+    const { standing } = this.coherence
+    // the application may create more groups in this tick
+    await Promise.resolve()
+    const membership = this.#init.membership()
+    const keepsNothing = self.weight === 0 && groups.size > 0 &&
+      [...groups].every(([name, { settings }]) => settings.hot === false && this.view.owner('', name) !== self.id)
+    const lease = keepsNothing ? 'none' : 'held'
+    if (!this.view.isOpen || membership.take === undefined || membership.self.lease === lease) return
+    standing.leasedFrom = Infinity
+    if (keepsNothing) for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
+    await membership.take({ ...membership.self, lease })
+    if (membership.self.lease === 'held') standing.leasedFrom = clock.now() + LEASE
   }
 
   close (): void {
@@ -248,6 +262,7 @@ export class RingCore {
     this.coherence.onRingChange(this.roster.past.lost)
     if (this.peers.isOpen) this.#keeper.ringChanged()
     this.replicator.ringChanged()
+    void this.updateLease()
     this.#init.onRing()
   }
 
@@ -299,8 +314,8 @@ export async function handOver ({ membership, core: { succession, replicator }, 
  * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value of another owner. Otherwise: 1. it says goodbye; 2. an
  * owner loses their connection, and takes that for its end; 3. the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
  */
-export async function sayGoodbye ({ membership, core, clock }: { membership: Pick<Membership, 'leave'>, core: Pick<RingCore, 'serveGuests'>, clock: Clock }): Promise<void> {
-  core.serveGuests(false)
+export async function sayGoodbye ({ membership, core, clock }: { membership: Pick<Membership, 'leave'>, core: Pick<RingCore, 'coherence'>, clock: Clock }): Promise<void> {
+  core.coherence.standing.leasedFrom = Infinity
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
 

@@ -17,6 +17,8 @@ const RETRY_PAUSE = 200
 export interface AnnouncerInit {
   ring: Ring
   network: Others
+  /** Whether a peer has announced that it keeps no values. */
+  lacksLease?: (id: string) => boolean
   clock: Clock
   log: Logger
 }
@@ -51,12 +53,16 @@ export class Announcer {
 
   /**
    * Tells the peers of a removal. Resolves when each peer has confirmed, or cannot have a running lease any more.
+   * A peer without a lease is notified like the others, but nobody waits for it.
    *
-   * @returns the peers that have confirmed, or that are gone for certain
+   * @returns the peers that have confirmed, have no lease, or are gone for certain
    */
   async tell (ids: Iterable<string>, ticket: Ticket, removal: Removal): Promise<string[]> {
     const told = [...ids]
-    const haveConfirmed = await Promise.all(told.map(id => this.#tellOne(id, ticket, removal)))
+    const haveConfirmed = await Promise.all(told.map(async id => {
+      const confirmed = this.#tellOne(id, ticket, removal)
+      return this.#init.lacksLease?.(id) === true || confirmed
+    }))
     return told.filter((_id, i) => haveConfirmed[i])
   }
 

@@ -18,6 +18,7 @@ import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../clock.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
 import type { Others } from '../peer/port.js'
+import type { AnnouncerInit } from './announcer.js'
 import type { CoordinatorInit } from './coordinator.js'
 import type { Forgetful, Ring } from './network.js'
 import type { WideRemoval } from './removal-memory.js'
@@ -27,7 +28,7 @@ const RETRY_PAUSE = 200
 /** Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the time, and may be frozen again already. */
 const ASKER_PATIENCE = 300
 
-export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'> {
+export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'>, Pick<AnnouncerInit, 'lacksLease'> {
   ring: Ring
   network: Others
   groups: ReadonlyMap<string, Forgetful>
@@ -264,6 +265,8 @@ export class Coherence {
     this.#coordinator.joined(id)
     if (!this.#lost.delete(id) || !this.#isRunning) return
     this.#init.network.peer(id).reached()
+    // a member without a lease has completed no removal without an owner, and may be frozen again already
+    if (this.#init.lacksLease?.(id) === true) return
     if (!this.#init.onlyAsks(id)) void this.standing.suspendFor(() => this.#reunion.with(id))
     else if (!this.#catchUp.isUpToDateWith(id)) void this.standing.suspendFor(() => within(this.#init.clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
   }

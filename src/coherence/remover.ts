@@ -10,7 +10,7 @@ import { digestOf } from './announcer.js'
 import { groupByOwner } from './coordinator.js'
 import type { Clock } from '../clock.js'
 import type { Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
-import type { Announcer } from './announcer.js'
+import type { Announcer, AnnouncerInit } from './announcer.js'
 import type { Coordinator } from './coordinator.js'
 import type { Others } from '../peer/port.js'
 import type { Message, Setting } from '../wire/messages.js'
@@ -20,7 +20,7 @@ import type { Logger } from '@libp2p/interface'
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
 
-export interface RemoverInit {
+export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
   ring: Ring
   network: Pick<Others, 'peer'>
   coordinator: Coordinator
@@ -144,11 +144,11 @@ export class Remover {
     })
   }
 
-  /** Returns an attempt to remove a tag or a group. Every member has keys of its own, so each acts as an owner. A member that has left the ring meanwhile has none, and is skipped. */
+  /** Returns an attempt to remove a tag or a group. Every member has keys of its own, so each acts as an owner. A member that has left the ring, or has no lease, has none, and is skipped. */
   #removeAt (ticket: Ticket, removal: Removal): (ids: readonly string[]) => Promise<Left<string>> {
-    const { ring } = this.#init
+    const { ring, lacksLease } = this.#init
     return async ids => merge(await Promise.all(ids.map(async id => {
-      if (id !== ring.self && !ring.others().includes(id)) return nothingLeft
+      if (id !== ring.self && (!ring.has(id) || lacksLease?.(id) === true)) return nothingLeft
       return this.#attempt([id], removal.group, id, async owner => { await this.#askToRemove(owner, ticket, removal, 'forwarded') }, 'needs no successor')
     })))
   }

@@ -15,6 +15,11 @@ export interface StandingInit {
 export class Standing {
   /** This process may answer from memory until this {@link Clock.now}. Each get compares this one number. */
   until = -Infinity
+  /**
+   * From this {@link Clock.now} on, removals wait for this process. Before that, it must neither serve values that
+   * other members own, nor let a get join an earlier request for one.
+   */
+  leasedFrom = -Infinity
   /** How often this process had to ask what it missed. */
   lapses = 0
   readonly #init: StandingInit
@@ -30,6 +35,7 @@ export class Standing {
 
   start (): void {
     this.#isRunning = true
+    this.leasedFrom = -Infinity
     this.until = this.#init.clock.now() + MAX_STANDSTILL
     this.#tick()
   }

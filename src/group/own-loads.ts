@@ -336,13 +336,14 @@ const MOMENT = MAX_STANDSTILL / 4
  * Returns the flight for a key, if a get may join it. An answer of the owner counts only as long as there is contact with the owner. But 1. the
  * owner cannot be reached from here, and the value is loaded in its place; 2. the key is removed, and this member, which does not confirm, is waited
  * out; 3. a get begins here: it must not be answered with the result of that load. So a get joins such a flight in its first moment, and later only if
- * this member would have been told of a removal.
+ * this member would have been told of a removal. A member without a lease is not waited for, and never joins.
  */
-export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers, 'isTold'>, clock: Clock): Flight<T> | undefined {
+export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers, 'isTold' | 'standing'>, clock: Clock): Flight<T> | undefined {
   const flight = flights.get(key)
   if (flight?.strayedAt === undefined) return flight
   const momentLater = flight.strayedAt + MOMENT
-  if (clock.now() <= momentLater || peers.isTold(key, momentLater)) return flight
+  const now = clock.now()
+  if (now >= peers.standing.leasedFrom && (now <= momentLater || peers.isTold(key, momentLater))) return flight
   flights.detach(key)
   return undefined
 }

@@ -29,11 +29,17 @@ export interface MemberRecord {
   readonly machine?: string
   /** Host and pid of a member without a name, for display. */
   readonly label?: string
+  /**
+   * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. Absent in members of
+   * protocol 1.2. It also counts when another member passes it on.
+   */
+  readonly lease?: string | undefined
 }
 
 /** The optional fields of a record, each with its limit in bytes. */
 const OWN_WORD = {
-  app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES, label: MAX_NAME_BYTES
+  app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES, label: MAX_NAME_BYTES,
+  lease: MAX_NAME_BYTES
 } as const
 type OwnWord = Pick<MemberRecord, keyof typeof OWN_WORD>
 const OWN_WORDS = Object.keys(OWN_WORD) as Array<keyof OwnWord>
@@ -82,7 +88,7 @@ export function describedBy (source: OwnWord | undefined, record: MemberRecord):
   // a label decides nothing, so one that another member relays is better than none
   const fields = { ...source, label: source?.label ?? record.label }
   if (OWN_WORDS.every(field => fields[field] === record[field])) return record
-  const { app: _app, groups: _groups, zone: _zone, machine: _machine, label: _label, ...rest } = record
+  const { app: _app, groups: _groups, zone: _zone, machine: _machine, label: _label, lease: _lease, ...rest } = record
   return { ...rest, ...ownWordIn(fields) }
 }
 

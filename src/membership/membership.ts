@@ -87,11 +87,11 @@ export class Membership {
   start (addresses: readonly string[]): void {
     this.#isRunning = true
     this.#connector = this.#newConnector()
-    const { self: { name, weight } } = this.#init
+    const { self: { name, weight, lease } } = this.#init
     const { state, incarnation } = this.#self
     // after a goodbye the others believe only a higher incarnation
     this.#isNews = state === 'left'
-    this.#self = { ...this.#self, addresses, name, weight, state: 'alive', incarnation: this.#isNews ? incarnation + 1 : incarnation }
+    this.#self = { ...this.#self, addresses, name, weight, lease, state: 'alive', incarnation: this.#isNews ? incarnation + 1 : incarnation }
     this.#table.merge(this.#self, this.#init.clock.now())
     this.#acquaintance.announce()
     this.#timers.every(this.#init.timing.exchangeInterval, () => { this.#exchangeWithOne() })
@@ -130,10 +130,10 @@ export class Membership {
     })
   }
 
-  /** Moves this node to another place on the ring, or with weight 0 off it. Resolves when the connected members have been told. */
-  take ({ name, weight }: Pick<MemberRecord, 'name' | 'weight'>): Promise<void> {
+  /** Changes this node's ring position or its lease. Resolves when the connected members have been told. */
+  take ({ name, weight, lease = this.#self.lease }: Pick<MemberRecord, 'name' | 'weight' | 'lease'>): Promise<void> {
     if (!this.#isRunning || this.#self.state === 'left') return Promise.resolve()
-    const told = this.#tellAll({ ...this.#self, name, weight, incarnation: this.#self.incarnation + 1 })
+    const told = this.#tellAll({ ...this.#self, name, weight, lease, incarnation: this.#self.incarnation + 1 })
     this.#init.onChange({ kind: 'update', member: this.#self })
     return told
   }

@@ -221,7 +221,7 @@ export class Verdicts {
  * lost sight of the member, and a live member will say so. A member's groups are taken from its own word alone.
  */
 function fromTable (told: MemberRecord, known: MemberRecord | undefined): MemberRecord {
-  const record = describedBy(known, told)
+  const record = describedBy({ ...known, lease: told.lease }, told)
   return isPresent(record) || known === undefined || !isPresent(known) ? record : { ...record, state: 'suspect' }
 }
 

@@ -3,8 +3,8 @@
 import { expect } from 'chai'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually } from '../support/virtual-time.js'
-import type { MemberOptions } from '../support/virtual-cluster.js'
+import { duration, eventually, sleep } from '../support/virtual-time.js'
+import type { MemberOptions, VirtualCluster } from '../support/virtual-cluster.js'
 
 const byName = (name: string): MemberOptions => name.startsWith('store') ? { store: true } : { weight: 0, listen: [] }
 const unlessStore = <T>(options: T) => (name: string): T | undefined => name.startsWith('store') ? undefined : options
@@ -47,6 +47,64 @@ describe('a client-only member', () => {
       await eventually(() => cluster.member('web').members.length === 2)
       expect(await web.get('k')).to.equal(2)
       await web.remove('k')
+    })
+  })
+
+  describe('whose groups all have `hot: false`', () => {
+    const start = async (): Promise<VirtualCluster<'store' | 'web' | 'fn'>> => startCluster(['store', 'web', 'fn'], byName)
+
+    it('delays no write while it is frozen, in any group', async () => {
+      const cluster = await start()
+      const { web, fn } = await cluster.group(unlessStore({ hot: false as const }))
+      const other = cluster.member('web').group<string>('other', {})
+      await fn.get('k')
+      cluster.isolate('fn')
+      const writes = [web, other].flatMap(group => [
+        group.remove('k'), group.set('k', 'new'), group.expire('k'), group.removeByTag('t'), group.clear()
+      ])
+      expect(await duration(Promise.all(writes))).to.equal(0)
+    })
+
+    for (const method of ['get', 'getOrSet'] as const) {
+      it(`joins no ${method} that began before a removal that it has not heard of`, async () => {
+        const cluster = await start()
+        let version = 1
+        const gate = Promise.withResolvers<void>()
+        const load = async (): Promise<number> => { const read = version; await gate.promise; return read }
+        const options = { hot: false as const, load: method === 'get' ? load : undefined }
+        const { web, fn } = await cluster.group(unlessStore(options))
+        const read = (): Promise<number> => method === 'get' ? fn.get('k') : fn.getOrSet('k', load)
+        const before = read()
+        await sleep()
+        const release = cluster.hold('store', 'fn')
+        gate.resolve()
+        version++
+        expect(await duration(web.remove('k'))).to.equal(0)
+        const after = read()
+        await sleep()
+        release()
+        expect(await Promise.all([before, after])).to.deep.equal([1, 2])
+      })
+    }
+
+    it('sends one request for the gets of one tick', async () => {
+      const { fn } = await (await start()).group(unlessStore({ hot: false as const }))
+      await Promise.all([fn.get('k'), fn.get('k')])
+      expect(fn.stats().peerGets).to.equal(1)
+    })
+
+    it('serves the copies of a later group only once removals wait for it again', async () => {
+      const cluster = await start()
+      await cluster.group(unlessStore({ hot: false as const }))
+      const { web, fn } = await cluster.group(unlessStore({}))
+      await fn.getMany(['k', 'l'])
+      expect(fn.peek('k')).to.equal(undefined)
+      await sleep(5_000)
+      await fn.get('k')
+      expect(fn.peek('k')).to.be.a('string')
+      cluster.isolate('fn')
+      await web.remove('k')
+      expect(fn.peek('k')).to.equal(undefined)
     })
   })
 })

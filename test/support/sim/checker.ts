@@ -117,6 +117,8 @@ export class Checker {
 
   /** A loader was told of a value that it renews. */
   renews (node: SimNode, key: string, previous: Versioned): void {
+    // no removal waits for this member, so the load may be one that the owner has asked for before, and will not store
+    if (node.membership.self.lease === 'none') return
     this.#check(previous, key, this.#gone.inMemory(node, key), `a load of ${key} at ${node.name}, begun at ${this.now.toFixed(2)},`)
   }
 

@@ -56,7 +56,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
       network.disturbed()
     },
     takePlace: init.mayReplace ? place => membership.take(place) : undefined,
-    strangers: () => membership.strangers,
+    membership: () => membership,
     onNameChecked: () => {},
     onHandOver: init.onHandOver,
     network: {
