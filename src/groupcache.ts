@@ -22,7 +22,7 @@ import { DuplicateGroupError, messageOf, show } from './errors.js'
 import { abortReason, untilAborted } from './flight/abort-signal.js'
 import { SETTLE_PATIENCE, SIDE_DOOR_GROUPS } from './constants.js'
 import { CacheGroup } from './group/cache-group.js'
-import { GroupHandle } from './group/group-handle.js'
+import { GroupHandle, checkOptions } from './group/group-handle.js'
 import { groupSettings } from './group/settings.js'
 import { diskStorage } from './folder/disk.js'
 import { valuesOfMember } from './folder/of-member.js'
@@ -33,10 +33,12 @@ import { availableMemory } from './available-memory.js'
 import { OperatorLog } from './metrics/operator-log.js'
 import { outside } from './outside.js'
 import { settingsOf } from './settings.js'
-import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption } from './validation.js'
+import { REMOVE, traced } from './tracing.js'
+import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
 import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfTakenName } from './warnings.js'
 import { folderKeysOf } from './security/cluster-security.js'
 import { DAY, DISMISS, FIGURES } from './wire/messages.js'
+import { EVERY_GROUP } from './wire/removal.js'
 import type { KeptValues } from './folder/kept-values.js'
 import type { FolderKey } from './folder/sealed-file.js'
 import type { GroupSettings } from './group/settings.js'
@@ -81,7 +83,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #memory: NodeMemory
   readonly #onlyAsks: boolean
   #keepersTimer: NodeJS.Timeout | undefined
-  /** How many callers wait in {@link ready}. */
+  /** How many callers wait in {@link ready} or {@link removeByTag}. */
   #waiting = 0
   #isLeaving = false
   readonly #groups = new Groups<CacheGroup<unknown>>()
@@ -344,6 +346,15 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       this.#cluster.tellGroups()
     }
     return new GroupHandle<V>({ group, peers: this.#cluster.peers.of(group.name), clock: systemClock, random: Math.random, onClose, onMake })
+  }
+
+  async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
+    const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
+    checkOptions(options, ['signal'])
+    const { peers } = this.#cluster
+    if (!peers.isOpen) throw new NotStartedError('the node is not started, or was stopped')
+    this.#waiting++
+    await traced(REMOVE, () => peers.remove(removal, options.signal), { ...removal }).finally(() => { this.#waiting-- })
   }
 
   // ---- members ----

@@ -328,6 +328,10 @@ export class ManualMembers {
     return [this.#self]
   }
 
+  all (): MemberRecord[] {
+    return [...this.#members.values()]
+  }
+
   /** Adds or updates a member. This node never hears when the member begins a group, so it takes the member to have every group. */
   add (told: MemberRecord): void {
     const { app: _app, groups: _groups, ...place } = told

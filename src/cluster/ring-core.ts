@@ -56,7 +56,7 @@ export interface RingCoreInit extends RosterInit {
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
   /** With manual membership there are no strangers, and no changes to announce. */
-  membership: () => Pick<Membership, 'self' | 'get'> & Partial<Pick<Membership, 'strangers' | 'take'>>
+  membership: () => Pick<Membership, 'self' | 'get' | 'all'> & Partial<Pick<Membership, 'strangers' | 'take'>>
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
 }
@@ -87,7 +87,22 @@ export class RingCore {
       answers: this.#answers(),
       onPeer: id => this.coherence.onPeer(id)
     })
-    this.coherence = new Coherence({ ring: view, network: this.network, groups, group: name => this.#group(name), onStandstill: elapsed => { this.#returned(elapsed) }, onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0, strangers: () => init.membership().strangers ?? [], lacksLease: id => init.membership().get(id)?.lease === 'none', ownedLately: (keys, group) => this.roster.past.owned(keys, group), clock, random, log })
+    this.coherence = new Coherence({
+      ring: view,
+      network: this.network,
+      groups,
+      group: name => this.#group(name),
+      onStandstill: elapsed => { this.#returned(elapsed) },
+      onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0,
+      strangers: () => init.membership().strangers ?? [],
+      lacksLease: id => init.membership().get(id)?.lease === 'none',
+      // a member that was declared dead may only be frozen, and wake with its values
+      hasOldMembers: () => init.membership().all().some(({ lease, state }) => lease === undefined && state !== 'left'),
+      ownedLately: (keys, group) => this.roster.past.owned(keys, group),
+      clock,
+      random,
+      log
+    })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })

@@ -18,17 +18,17 @@ import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../clock.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
 import type { Others } from '../peer/port.js'
-import type { AnnouncerInit } from './announcer.js'
 import type { CoordinatorInit } from './coordinator.js'
 import type { Forgetful, Ring } from './network.js'
 import type { WideRemoval } from './removal-memory.js'
+import type { RemoverInit } from './remover.js'
 
 /** Milliseconds to wait before asking members again that have not told this node what it missed. */
 const RETRY_PAUSE = 200
 /** Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the time, and may be frozen again already. */
 const ASKER_PATIENCE = 300
 
-export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'>, Pick<AnnouncerInit, 'lacksLease'> {
+export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'>, Pick<RemoverInit, 'lacksLease' | 'hasOldMembers'> {
   ring: Ring
   network: Others
   groups: ReadonlyMap<string, Forgetful>

@@ -5,11 +5,14 @@
 // The owner forgets first: from then on it answers with values whose load began after the removal, so
 // a member that forgets later cannot get the old value back. Members need not agree on the owner:
 // before a member confirms, it makes sure that the member which it would ask for the key is told as well.
+//
+// A tag of every group is removed from all groups of a member in one step. In that same step the member sends FORGET
+// to all others, ahead of any GET that a later load sends. So no later load can build on a value that has the tag.
 
 import { INVALIDATION_TIMEOUT, LEASE } from '../constants.js'
 import { ConnectionLostError } from '../errors.js'
 import { removing, SET } from '../wire/messages.js'
-import { concerns, namesOf } from '../wire/removal.js'
+import { EVERY_GROUP, concerns, namesOf } from '../wire/removal.js'
 import { digestOf } from './announcer.js'
 import { Tickets } from './removal-memory.js'
 import type { Clock } from '../clock.js'
@@ -71,7 +74,11 @@ export class Coordinator {
 
   /** Drops what this member holds of the removed values. It neither logs the removal nor notifies anybody. */
   drop (removal: Removal): void {
-    this.#init.groups.get(removal.group)?.forget(removal)
+    for (const group of this.#groupsOf(removal)) this.#init.groups.get(group)?.forget(removal)
+  }
+
+  #groupsOf ({ group }: Removal): string[] {
+    return group === EVERY_GROUP ? [...this.#init.groups.keys()] : [group]
   }
 
   /** Whether this node has heard of the removal. */
@@ -144,8 +151,10 @@ export class Coordinator {
         sets.add(announced)
       } else if (part !== undefined) {
         // 1. this member was told of a removal; 2. a value that was set before it arrives late
-        const keys = sets.removedBy(announced)
-        if (keys.length > 0) this.drop({ kind: 'keys', group: removal.group, keys })
+        for (const group of this.#groupsOf(removal)) {
+          const keys = sets.removedBy({ ticket, removal: { ...removal, group } })
+          if (keys.length > 0) this.drop({ kind: 'keys', group, keys })
+        }
       } else {
         if (removal.kind !== 'keys') ofAll.push(announced)
         const others = this.#toBeToldLate(removal, from)
@@ -173,7 +182,8 @@ export class Coordinator {
     const { ring, network, groups } = this.#init
     const answerer = (key: string): string | undefined => ring.owner(key, removal.group) === from ? ring.successor(key, removal.group) : ring.owner(key, removal.group)
     const owners = new Set(removal.kind === 'keys' ? removal.keys.map(key => answerer(key) ?? ring.self) : [ring.self])
-    return owners.has(ring.self) && groups.get(removal.group)?.hasAnswered === true ? new Set([...owners, ...network.holders().keys()]) : owners
+    const hasAnswered = (group: string): boolean => groups.get(group)?.hasAnswered === true
+    return owners.has(ring.self) && this.#groupsOf(removal).some(hasAnswered) ? new Set([...owners, ...network.holders().keys()]) : owners
   }
 
   /** Returns a function that passes on a missed removal. If there are many, as after a join, most members know them already, so it first asks each member what it has heard. */
@@ -199,7 +209,7 @@ export class Coordinator {
     const part = this.#tickets.part(ticket)
     if (part === undefined) return false
     // if this member heard of the set late, it may have logged later removals before it
-    return part === 'missed' || this.#init.removals.hasSince(ticket, removal => removal.group === group && concerns(removal, key, tags))
+    return part === 'missed' || this.#init.removals.hasSince(ticket, removal => this.#groupsOf(removal).includes(group) && concerns(removal, key, tags))
   }
 
   #once (ticket: Ticket, work: Promise<number>, as?: RemovalPart): Promise<number> {
@@ -258,7 +268,9 @@ export class Coordinator {
     recent.note(removal, ticket, clock.now())
     if (this.#tickets.has(ticket)) {
       // 1. this member forgets; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner forgets, and tells it. Values loaded or set here since step 1 stay
-      groups.get(removal.group)?.forgetCopies(removal)
+      if (removal.group !== EVERY_GROUP) groups.get(removal.group)?.forgetCopies(removal)
+      // a loader here may have built a value of another group from such a copy
+      else this.drop(removal)
       return
     }
     removals.add({ ticket, removal })

@@ -3,7 +3,7 @@
 
 import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../constants.js'
 import { hash32 } from '../ring/hash-ring.js'
-import { bytesOf, namesOf } from '../wire/removal.js'
+import { EVERY_GROUP, bytesOf, namesOf } from '../wire/removal.js'
 import { wider } from '../tables/columns.js'
 import { RecentNumbers } from '../tables/slots.js'
 import type { Clock } from '../clock.js'
@@ -137,7 +137,8 @@ export class RecentRemovals {
 
   /** To be called when a removal begins here, and when this node has done its part. */
   note (removal: Removal, ticket: Ticket, now: number): void {
-    this.#groupAt[hash32(removal.group) % GROUP_CELLS] = now
+    if (removal.group === EVERY_GROUP) this.#groupAt.fill(now)
+    else this.#groupAt[hash32(removal.group) % GROUP_CELLS] = now
     switch (removal.kind) {
       case 'all': this.#note(all(removal.group), ticket, now); break
       case 'tag': this.#note(one('tag', removal.group, removal.tag), ticket, now); break
@@ -244,7 +245,8 @@ export class RecentRemovals {
 
 /** Returns the hashes under which removals of a value are noted: those of its group, its key and each tag. */
 function numbersOf (group: string, key: string, tags: readonly string[]): number[] {
-  return [all(group), one('key', group, key), ...tags.map(tag => one('tag', group, tag))]
+  const ofTags = tags.flatMap(tag => [one('tag', group, tag), one('tag', EVERY_GROUP, tag)])
+  return [all(group), one('key', group, key), ...ofTags]
 }
 
 function all (group: string): number {

@@ -4,8 +4,8 @@ import { pause, rightAfter } from '../clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../constants.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../errors.js'
 import { LargePacketsLostError } from '../peer/port.js'
-import { SET, STORE, removing } from '../wire/messages.js'
-import { namesOf } from '../wire/removal.js'
+import { FIGURES, SET, STORE, removing } from '../wire/messages.js'
+import { EVERY_GROUP, namesOf } from '../wire/removal.js'
 import { digestOf } from './announcer.js'
 import { groupByOwner } from './coordinator.js'
 import type { Clock } from '../clock.js'
@@ -19,6 +19,8 @@ import type { Logger } from '@libp2p/interface'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
+/** The longest chain of groups that load from each other which a removal covers at members of protocol 1.2. */
+const MAX_CHAIN = 3
 
 export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
   ring: Ring
@@ -29,11 +31,18 @@ export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
   random: () => number
   /** Whether this node is running. */
   isRunning: () => boolean
+  /** This node's own groups. */
+  groups: ReadonlyMap<string, unknown>
+  /** Whether a member of protocol 1.2, which ignores {@link EVERY_GROUP}, may hold values. */
+  hasOldMembers?: () => boolean
   log: Logger
 }
 
 /** The result of an attempt: the keys or members that are left to retry, and the error of each member that was not reached. */
-interface Left<T> { what: T[], unreached: Map<string, unknown> }
+interface Left { what: string[], unreached: Map<string, unknown> }
+type Attempt = (what: readonly string[]) => Promise<Left>
+/** Asks one member, for all or a part of the keys. */
+type Work = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
 
 /** Removals of one tick that travel as one. */
 interface Batch extends PromiseWithResolvers<void> {
@@ -86,12 +95,36 @@ export class Remover {
   }
 
   async #remove (removal: Removal, isStopped: () => boolean): Promise<void> {
+    await this.#removeOnce(removal, isStopped)
+    if (removal.group !== EVERY_GROUP || this.#init.hasOldMembers?.() !== true) return
+    // old members need a removal for each group, and only their figures tell the names of their groups
     const { ring, network } = this.#init
-    const { group } = removal
-    const unreached = removal.kind === 'keys'
-      ? await this.#persist(removal.keys, keys => this.#removeKeys({ ...removal, keys }), isStopped)
-      : await this.#persist([ring.self, ...ring.others()], this.#removeAt(this.#newTicket(), removal), isStopped)
-    if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members: [...unreached.keys()].map(id => network.peer(id).peerId), cause: [...unreached.values()][0] })
+    const groups = new Set([EVERY_GROUP, ...this.#init.groups.keys()])
+    await this.#complete(removal, ring.others(), this.#atEach(removal, async id => {
+      const figures = await network.peer(id).call(FIGURES, { past: false, keys: [] })
+      for (const { name } of figures.groups) groups.add(name)
+    }), isStopped)
+    // 1. the tag is removed from pages; 2. a page is built from an old row; 3. the tag is removed from rows
+    for (let round = 0; round < MAX_CHAIN; round++) {
+      await Promise.all([...groups].map(group => this.#removeOnce({ ...removal, group }, isStopped)))
+    }
+  }
+
+  #removeOnce (removal: Removal, isStopped: () => boolean): Promise<void> {
+    const { ring } = this.#init
+    if (removal.kind === 'keys') {
+      return this.#complete(removal, removal.keys, keys => this.#removeKeys({ ...removal, keys }), isStopped)
+    }
+    const ticket = this.#newTicket()
+    const attempt = this.#atEach(removal, id => this.#askToRemove(id, ticket, removal, 'forwarded'))
+    return this.#complete(removal, [ring.self, ...ring.others()], attempt, isStopped)
+  }
+
+  /** Like {@link #persist}. @throws InvalidationIncompleteError naming the members that were not reached */
+  async #complete ({ group }: Removal, what: readonly string[], attempt: Attempt, isStopped: () => boolean): Promise<void> {
+    const unreached = await this.#persist(what, attempt, isStopped)
+    const members = [...unreached.keys()].map(id => this.#init.network.peer(id).peerId)
+    if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members, cause: [...unreached.values()][0] })
   }
 
   /** @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first */
@@ -129,13 +162,13 @@ export class Remover {
   }
 
   /** Sends each owner its keys, in batches. The caller retries the keys that are left, with the ring as it is by then. */
-  async #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left<string>> {
+  #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left> {
     const { group } = whole
     const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) => chunks(owned).map(chunk => ({ owner, chunk })))
-    return merge(await Promise.all(batches.map(({ owner, chunk }) => this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner))))
+    return merge(batches.map(({ owner, chunk }) => this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner)))
   }
 
-  #removeAtOwner (ticket: Ticket, removal: Removal & { kind: 'keys' }, owner = this.#ownerOf(removal.keys[0] as string, removal.group)): Promise<Left<string>> {
+  #removeAtOwner (ticket: Ticket, removal: Removal & { kind: 'keys' }, owner = this.#ownerOf(removal.keys[0] as string, removal.group)): Promise<Left> {
     return this.#attempt(removal.keys, removal.group, owner, async (id, hop, keys) => {
       const part = { ...removal, keys }
       // members remember tickets, not keys
@@ -144,21 +177,17 @@ export class Remover {
     })
   }
 
-  /** Returns an attempt to remove a tag or a group. Every member has keys of its own, so each acts as an owner. A member that has left the ring, or has no lease, has none, and is skipped. */
-  #removeAt (ticket: Ticket, removal: Removal): (ids: readonly string[]) => Promise<Left<string>> {
+  /** Returns an attempt to run `work` for members. It skips those that have no keys: they have left, or have no lease. */
+  #atEach ({ group }: Removal, work: Work): Attempt {
     const { ring, lacksLease } = this.#init
-    return async ids => merge(await Promise.all(ids.map(async id => {
-      if (id !== ring.self && (!ring.has(id) || lacksLease?.(id) === true)) return nothingLeft
-      return this.#attempt([id], removal.group, id, async owner => { await this.#askToRemove(owner, ticket, removal, 'forwarded') }, 'needs no successor')
-    })))
+    const hasKeys = (id: string): boolean => id === ring.self || (ring.has(id) && lacksLease?.(id) !== true)
+    return ids => merge(ids.filter(hasKeys).map(id => this.#attempt([id], group, id, work, 'needs no successor')))
   }
 
   /**
    * Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does the work instead.
-   *
-   * @param work - asks one member, for all or a part of `what`
    */
-  async #attempt (what: readonly string[], group: string, owner: string, work: (id: string, hop: Hop, what: readonly string[]) => Promise<void>, successor?: 'needs no successor'): Promise<Left<string>> {
+  async #attempt (what: readonly string[], group: string, owner: string, work: Work, successor?: 'needs no successor'): Promise<Left> {
     const { ring, network, log } = this.#init
     try {
       await work(owner, 'owner', what)
@@ -174,7 +203,7 @@ export class Remover {
       ['owner', groupByOwner(what.filter(isReplaced), key => this.#ownerOf(key, group))],
       ['forwarded', groupByOwner(what.filter(key => !isReplaced(key)), key => ring.successor(key, group) ?? ring.self)]
     ] as const
-    return merge(await Promise.all(next.flatMap(([hop, owners]) => [...owners].map(async ([id, keys]) => {
+    return merge(next.flatMap(([hop, owners]) => [...owners].map(async ([id, keys]) => {
       try {
         await work(id, hop, keys).catch(async (err: unknown) => {
           if (!(err instanceof GroupNotFoundError)) throw err
@@ -185,7 +214,7 @@ export class Remover {
       } catch (err) {
         return { what: keys, unreached: new Map([[id, err]]) }
       }
-    }))))
+    })))
   }
 
   #askToRemove (id: string, ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
@@ -235,7 +264,7 @@ export class Remover {
   }
 
   /** Repeats `attempt` for up to INVALIDATION_TIMEOUT. @returns the members that the last attempt did not reach */
-  async #persist (what: readonly string[], attempt: (what: readonly string[]) => Promise<Left<string>>, isStopped: () => boolean): Promise<Map<string, unknown>> {
+  async #persist (what: readonly string[], attempt: Attempt, isStopped: () => boolean): Promise<Map<string, unknown>> {
     const { clock } = this.#init
     const deadline = clock.now() + INVALIDATION_TIMEOUT
     for (let left = await attempt(what); ; left = await attempt(left.what)) {
@@ -253,9 +282,10 @@ export class Remover {
   }
 }
 
-const nothingLeft: Left<string> = { what: [], unreached: new Map() }
+const nothingLeft: Left = { what: [], unreached: new Map() }
 
-function merge (parts: ReadonlyArray<Left<string>>): Left<string> {
+async function merge (attempts: ReadonlyArray<Promise<Left>>): Promise<Left> {
+  const parts = await Promise.all(attempts)
   return { what: parts.flatMap(({ what }) => what), unreached: new Map(parts.flatMap(({ unreached }) => [...unreached])) }
 }
 

@@ -5,7 +5,7 @@
 //   1. A stops, B lives on; 2. B removes a key, and stops; 3. both start again. B's removals tell which values of A are old.
 
 import { MISSED_MARGIN } from '../constants.js'
-import { concerns } from '../wire/removal.js'
+import { EVERY_GROUP, concerns } from '../wire/removal.js'
 import type { Announced, Ticket } from '../wire/removal.js'
 
 /** A process that has begun. Beginnings and ends are numbered in the order in which they came: clocks may be set. */
@@ -175,8 +175,8 @@ export class Removed {
   /** @param life - of the process that had the value @param heard - removals that it had heard of: its value came after them */
   has (group: string, { key, tags }: { key: string, tags: readonly string[] }, life: EndedLife, heard: ReadonlySet<Ticket>): boolean {
     return ['', key, ...tags].some(name => this.#byName.get(name)?.some(known =>
-      known.removal.group === group && !heard.has(known.ticket) && concerns(known.removal, key, tags) &&
-      mayHaveMissed(life, known)))
+      [group, EVERY_GROUP].includes(known.removal.group) && !heard.has(known.ticket) &&
+      concerns(known.removal, key, tags) && mayHaveMissed(life, known)))
   }
 }
 

@@ -458,7 +458,7 @@ export class GroupHandle<V> implements Group<V> {
 }
 
 /** @throws the reason of a signal that is aborted already */
-function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
+export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
   const signal = signalOption('signal', optionsObject<T>('options', options, known).signal)
   if (signal?.aborted === true) throw abortReason(signal)
 }

@@ -280,6 +280,18 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
     name: string, fn: F, options?: MemoizeOptions<Parameters<F>, Awaited<ReturnType<F>>>
   ): Memoized<Parameters<F>, Awaited<ReturnType<F>>>
   /**
+   * Removes the values with a tag from every group of the cluster, whether or not this process has the group. When it
+   * resolves, no member serves such a value, not even one that a loader was building from a value of another group.
+   *
+   * ```ts
+   * await db.updateProduct(7, { price })
+   * await cache.removeByTag('product:7')
+   * ```
+   *
+   * @throws InvalidationIncompleteError when a member could not be reached; its `group` may be the empty string
+   */
+  removeByTag (tag: string, options?: SignalOptions): Promise<void>
+  /**
    * Connects to a peer and puts it on the ring. In gossip mode that joins the two clusters; in
    * manual mode it changes this node's view alone.
    *

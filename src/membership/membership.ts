@@ -175,6 +175,11 @@ export class Membership {
     return this.#table.present()
   }
 
+  /** All records, including those of members that died or left lately. */
+  all (): MemberRecord[] {
+    return this.#table.all()
+  }
+
   /** What this node sends in an exchange: its own record first, then those of members that it has met. Members that it has not met speak for themselves. */
   records (): MemberRecord[] {
     return [this.#self, ...this.#table.met().filter(({ id }) => id !== this.#self.id)]

@@ -6,6 +6,9 @@ export type Removal =
   | { readonly kind: 'tag', readonly group: string, readonly tag: string, readonly isExpiry?: true }
   | { readonly kind: 'all', readonly group: string }
 
+/** In the removal of a tag, this stands for all groups. No group has this name. */
+export const EVERY_GROUP = ''
+
 /** Whether a removal in its group names the value of a key. */
 export function concerns (removal: Removal, key: string, tags: readonly string[]): boolean {
   switch (removal.kind) {

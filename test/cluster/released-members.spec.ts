@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
+import { setImmediate } from 'node:timers/promises'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { addressOf, keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
@@ -86,6 +87,28 @@ describe('members of the last release and of today', function () {
       const tagged = KEYS.filter(key => tagOf(key) === 'tag-3')
       for (const key of tagged) origin.set(key, `removed by its tag by ${name}`)
       await group.removeByTag('tag-3')
+      await expectFresh(tagged)
+    }
+  })
+
+  it('lose a tag in every group when a worker without groups removes it', async () => {
+    for (const [version, name] of [['released', 'a'], ['released', 'b'], ['new', 'c']] as const) await join(version, name)
+    // only the old members have the pages
+    const pages = members.slice(0, 2).map(({ node, group }) => node.group<string>('pages', {
+      load: (key, { setTags }) => { setTags([tagOf(key)]); return group.get(key) }
+    }))
+    const worker = await startNode({ cluster, weight: 0, discovery: [bootstrap(members[2]?.node.multiaddrs ?? [])] })
+    await worker.ready({ members: 4, signal: AbortSignal.timeout(60_000) })
+    const tagged = KEYS.filter(key => tagOf(key) === 'tag-3')
+    const readPages = (): Promise<string[][]> => Promise.all(pages.map(group => group.getMany(tagged)))
+    for (const version of ['second', 'third', 'fourth']) {
+      await readPages()
+      for (const key of tagged) origin.set(key, version)
+      const removal = { isOver: false }
+      const reads = (async () => { while (!removal.isOver) await Promise.all([readPages(), setImmediate()]) })()
+      await worker.removeByTag('tag-3').finally(() => { removal.isOver = true })
+      await reads
+      expect(new Set((await readPages()).flat())).to.deep.equal(new Set([version]))
       await expectFresh(tagged)
     }
   })

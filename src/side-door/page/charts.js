@@ -70,7 +70,7 @@ export const MARKS = {
   dismiss: { sign: '▽', colour: 'grey', said: ({ name }) => `${name} is not expected any more` },
   deploy: { sign: '⟳', colour: 'blue', said: ({ count = 0, at, since = at, loads }) => `${count} members were replaced, in ${time(at - since)}${loads === undefined ? '' : `, which cost ${many(loads)} loads`}` },
   join: { sign: '△', colour: 'green', said: ({ name }) => `${name} came` },
-  tag: { sign: '◇', colour: 'violet', said: ({ name, group }) => `tag ${name} of ${group} was removed` },
+  tag: { sign: '◇', colour: 'violet', said: ({ name, group }) => `tag ${name} of ${group || 'every group'} was removed` },
   group: { sign: '◆', colour: 'violet', said: ({ name }) => `all of ${name} was removed` }
 }
 /** Pixels between two marks: of those that are closer the worse one is drawn. */

@@ -43,6 +43,13 @@ function forgetsLast (): () => void {
     () => { for (const forget of late.splice(0)) forget() })
 }
 
+/** `cache.removeByTag` is a removal for each group, the last derived one first. */
+function removesGroupByGroup (): () => void {
+  return patch(Coherence, 'remove', original => async function (this: Coherence, removal) {
+    for (const group of ['derived 3', 'derived 2', 'derived 1', 'g']) await original.call(this, { ...removal, group })
+  })
+}
+
 /** Removals of keys pass over what this member holds for others. */
 function missesMoved (): () => void {
   return patch(GroupMemory<unknown>, 'remove', original => function (this: GroupMemory<unknown>, key) {
@@ -131,6 +138,11 @@ const HEARD_ALL = new class extends Heard {
 }(0, [])
 
 export const MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'a tag is removed from one group after the other',
+    scenario: removals.loaderBuildsOnTaggedValue,
+    apply: removesGroupByGroup
+  },
   {
     name: 'a removal does not detach loads in progress',
     scenario: loads.removalDuringLoad,

@@ -5,12 +5,13 @@ import { TIMINGS } from '../../../src/membership/detector.js'
 import { seeded } from '../seeds.js'
 import { Database, TAG } from './database.js'
 import { IDS } from './ids.js'
+import { EVERY_GROUP } from './internals.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
-import type { GroupOptions } from '../../../src/interface/group.js'
+import type { Group, GroupOptions } from '../../../src/interface/group.js'
 import type { TimingPreset } from '../../../src/interface/groupcache.js'
 import type { Versioned } from './origin.js'
 import type { Makers } from './plan.js'
@@ -49,6 +50,8 @@ export interface Scenario {
   makers?: Makers
   /** @default 'lan' */
   timing?: TimingPreset
+  /** Callers read through so many further groups, each of which loads from the one before. @default 0 */
+  derivedGroups?: number
   script: (world: World) => Promise<void>
 }
 
@@ -167,6 +170,8 @@ export class Process {
   readonly #world: World
   readonly #machine: SimMachine | undefined
   #node: SimNode
+  /** The last of the derived groups, if the scenario has any. */
+  #derived: Group<Versioned> | undefined
 
   constructor (world: World, index: number, machine: SimMachine | undefined) {
     this.id = IDS[index] as string
@@ -261,6 +266,12 @@ export class Process {
     return this.#write('removeByTag', this.#world.keys, () => this.#node.group.removeByTag(TAG))
   }
 
+  /** Does what `cache.removeByTag` does. */
+  removeByTagEverywhere (): Promise<void> {
+    const removal = { kind: 'tag', group: EVERY_GROUP, tag: TAG } as const
+    return this.#write('cache.removeByTag', this.#world.keys, () => this.#node.core.peers.remove(removal))
+  }
+
   clear (): Promise<void> {
     return this.#write('clear', this.#world.keys, () => this.#node.group.clear())
   }
@@ -277,7 +288,7 @@ export class Process {
   #get (key: string): Promise<Versioned> {
     const { scenario, database } = this.#world
     const node = this.#node
-    if (scenario.makers !== 'callers') return node.group.get(key)
+    if (scenario.makers !== 'callers') return (this.#derived ?? node.group).get(key)
     return node.group.getOrSet(key, context => database.load(node, key, context))
   }
 
@@ -302,7 +313,7 @@ export class Process {
 
   #newNode (): SimNode {
     const { network, database, trace, scenario: { options = {}, makers = 'load', timing = 'lan' } } = this.#world
-    return new SimNode({
+    const node = new SimNode({
       network,
       id: this.id,
       name: this.#name,
@@ -317,5 +328,17 @@ export class Process {
       skew: () => 0,
       trace
     })
+    this.#derived = undefined
+    for (let level = 1; level <= (this.#world.scenario.derivedGroups ?? 0); level++) {
+      const source: Group<Versioned> = this.#derived ?? node.group
+      this.#derived = node.addGroup<Versioned>(`derived ${level}`, {
+        load: (key, { setTags }) => {
+          setTags([TAG])
+          // another key, so that the source is often at another member. All keys change together
+          return source.get(this.#world.keys[(this.#world.keys.indexOf(key) + 1) % KEY_COUNT] as string)
+        }
+      })
+    }
+    return node
   }
 }

@@ -1,5 +1,6 @@
 // What callers do: they read few keys at all nodes, and update the origin and say so.
 
+import { EVERY_GROUP } from './internals.js'
 import { tagOf } from './origin.js'
 import { abortReason } from '../../../src/flight/abort-signal.js'
 import type { Checker } from './checker.js'
@@ -179,8 +180,12 @@ export class Workload {
       this.#remove(node, 'removeMany', some, signal => node.group.removeMany(some, { signal }))
     } else if (what < 0.9) {
       const tag = tagOf(key)
+      // as `cache.removeByTag`; chosen by the version, so that the schedule is the same for either
+      const isEverywhere = !expires && this.#init.origin.version(key) % 2 === 0
       const how = expires ? 'expireByTag' : 'removeByTag'
-      this.#remove(node, how, keys.filter(each => tagOf(each) === tag), signal => group[how](tag, { signal }))
+      this.#remove(node, how, keys.filter(each => tagOf(each) === tag), signal => isEverywhere
+        ? node.core.peers.remove({ kind: 'tag', group: EVERY_GROUP, tag }, signal)
+        : group[how](tag, { signal }))
     } else this.#remove(node, 'clear', keys, signal => node.group.clear({ signal }))
   }
 

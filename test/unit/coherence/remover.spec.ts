@@ -22,7 +22,7 @@ function start (...ring: string[]): Start {
   const log = fakeLog()
   const announcer = new Announcer({ ring: network, network, clock, log })
   const coordinator = new Coordinator({ ring: network, network, heardBy: async () => undefined, announcer, removals: new RemovalLog(clock), recent: new RecentRemovals(), groups: new Map([['g', group]]), clock, ownedLately: () => false, group: () => group })
-  const remover = new Remover({ ring: network, network, coordinator, announcer, clock, random: seeded(1), log, isRunning: () => true })
+  const remover = new Remover({ ring: network, network, groups: new Map(), coordinator, announcer, clock, random: seeded(1), log, isRunning: () => true })
   network.onTold = (from, ticket, removal) => coordinator.forget(from, ticket, removal)
   let isStopped = false
   const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }

@@ -163,3 +163,26 @@ export const ownerHasNotMetNewcomer: Scenario = {
     await Promise.all([early, late])
   }
 }
+
+/**
+ * 1. A member removes a tag from every group, and its messages to a second member are late; 2. callers keep reading
+ * values that loaders build, through several groups, from values that the second member owns.
+ */
+export const loaderBuildsOnTaggedValue: Scenario = {
+  guardsAgainst: 'stale read',
+  derivedGroups: 3,
+  async script (world) {
+    const [remover, late, third] = await world.cluster(3)
+    await third.get(world.keys)
+    const release = world.hold(remover, late)
+    const removal = remover.removeByTagEverywhere()
+    const reads = [remover.get(world.keys)]
+    for (let ms = 0; ms < MOMENT / 2; ms += 2) {
+      if (ms === MOMENT / 5) release()
+      reads.push(third.get(world.keys))
+      await world.wait(2)
+    }
+    await Promise.all([removal, ...reads])
+    for (const member of [remover, late, third]) await member.expectCurrent(world.keys)
+  }
+}

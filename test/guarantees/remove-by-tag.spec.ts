@@ -1,0 +1,95 @@
+import { expect } from 'chai'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { eventually, sleep } from '../support/virtual-time.js'
+import type { GroupOptions } from '../../src/index.js'
+
+describe('cache.removeByTag', () => {
+  useVirtualTime()
+  let version: number
+  beforeEach(() => { version = 1 })
+
+  /** The value of each key is the current version, and its tag is the key. */
+  const tagged: GroupOptions<number> = { load: (key, { setTags }) => { setTags([key]); return version } }
+
+  for (const owners of [{}, { store: true }]) {
+    it(`removes the tag from every group of ${'store' in owners ? 'a store' : 'the others'}, for a worker without groups`, async () => {
+      const cluster = await startCluster(['owner', 'web', 'worker'], name => name === 'owner' ? owners : { weight: 0 })
+      const options = (name: string): GroupOptions<number> | undefined =>
+        name === 'web' || (name === 'owner' && !('store' in owners)) ? tagged : undefined
+      const groups = [await cluster.group(options), await cluster.group(options)]
+      const read = (): Promise<number[][]> => Promise.all(groups.map(({ web }) => web.getMany(['removed', 'kept'])))
+      await read()
+      version++
+      await cluster.member('worker').removeByTag('removed')
+      expect(await read()).to.deep.equal([[2, 1], [2, 1]])
+      expect(cluster.member('owner').stats().groups).to.have.keys(groups.map(({ web }) => web.name))
+    })
+  }
+
+  it('covers a value that a loader is building from a value of another group', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const rows = await cluster.group(tagged)
+    const rendered = Promise.withResolvers<void>()
+    const pages = await cluster.group<number>(name => ({
+      load: async (key, { setTags }) => {
+        const row = await rows[name].get(key)
+        await rendered.promise
+        setTags([key])
+        return row
+      }
+    }))
+    const key = cluster.key('b')
+    const before = pages.a.get(key)
+    await sleep()
+    version++
+    await cluster.member('a').removeByTag(key)
+    rendered.resolve()
+    expect([await before, await pages.a.get(key), await pages.b.get(key)]).to.deep.equal([1, 2, 2])
+  })
+
+  it('reaches a group that only an unreachable member has, when that member is back', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const { b } = await cluster.group(name => name === 'b' ? tagged : undefined)
+    await b.getMany(['removed', 'kept'])
+    cluster.isolate('b')
+    version++
+    await cluster.member('a').removeByTag('removed')
+    await eventually(() => cluster.member('b').members.length === 1)
+    cluster.heal()
+    await eventually(() => cluster.member('b').members.length === 2)
+    expect(await b.getMany(['removed', 'kept'])).to.deep.equal([2, 1])
+  })
+
+  it('covers values that a stopped member has left in its folder', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'groupcache-tags-'))
+    try {
+      const cluster = await startCluster(['a', 'worker'], { folder })
+      const groups = await cluster.group(name => name === 'a' ? tagged : undefined)
+      await groups.a.getMany(['removed', 'kept'])
+      await cluster.stop('a')
+      version++
+      await cluster.member('worker').removeByTag('removed')
+      await cluster.stop('worker')
+      await cluster.add('a')
+      await eventually(() => groups.a.peek('kept') === 1)
+      expect(await groups.a.get('removed')).to.equal(2)
+      await cluster.kill('a')
+    } finally {
+      await rm(folder, { recursive: true })
+    }
+  })
+
+  it('rejects a bad tag, an aborted signal, and a call after stop()', async () => {
+    const cluster = await startCluster(['a'])
+    const cache = cluster.member('a')
+    const failures = [cache.removeByTag(7 as never), cache.removeByTag('t', { signal: AbortSignal.abort() })].map(rejection)
+    await cluster.stop('a')
+    failures.push(rejection(cache.removeByTag('t')))
+    const names = (await Promise.all(failures)).map(({ name }) => name)
+    expect(names).to.deep.equal(['InvalidParametersError', 'AbortError', 'NotStartedError'])
+  })
+})
