@@ -9,6 +9,7 @@ import { Answerers, servedBy } from '../peer/responder.js'
 import { Network } from '../peer/network.js'
 import { stringsOf } from '../tables/ascii-keys.js'
 import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, PING, PROBE, REMOVE, SET, SETTLE, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
+import { areClientOnly } from '../membership/member-record.js'
 import { Keeper } from './keeper.js'
 import { NameCheck } from './readiness.js'
 import { Replicator } from './replicator.js'
@@ -81,7 +82,8 @@ export class RingCore {
       ...init.network,
       clock,
       random,
-      others: () => view.others(),
+      // a member that this node cannot connect to can neither relay, nor say whether it hears another one
+      others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get(id))),
       isWelcome: id => !this.roster.isExcluded(id),
       observer: init.observer,
       answers: this.#answers(),

@@ -61,6 +61,11 @@ export function isPresent (record: MemberRecord): boolean {
   return record.state === 'alive' || record.state === 'suspect'
 }
 
+/** Whether all these members have weight 0 and no open port. They reach each other only through a third member. */
+export function areClientOnly (...records: ReadonlyArray<MemberRecord | undefined>): boolean {
+  return records.every(record => record?.weight === 0 && record.addresses.length === 0)
+}
+
 /** @returns the record in a value that came over the network, or undefined when it is none */
 export function parseRecord (value: unknown): MemberRecord | undefined {
   if (value === null || typeof value !== 'object') return undefined
@@ -181,6 +186,10 @@ export class MemberTable {
     for (const [id, { record, changedAt }] of this.#rows) {
       if (!isPresent(record) && now - changedAt >= TOMBSTONE_TTL) this.#rows.delete(id)
     }
+  }
+
+  delete (id: string): void {
+    this.#rows.delete(id)
   }
 
   clear (): void {

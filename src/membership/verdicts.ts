@@ -1,7 +1,7 @@
 // What this node believes about each other member, and what changes its mind: the member's own word, the word of others, any of which may be
 // mistaken, and the member's silence.
 
-import { describedBy, isPresent, supersedes } from './member-record.js'
+import { areClientOnly, describedBy, isPresent, supersedes } from './member-record.js'
 import type { Clock } from '../clock.js'
 import type { DeathNotices } from './announcements.js'
 import type { Detector } from './detector.js'
@@ -74,6 +74,8 @@ export class Verdicts {
     const { table, clock, detector, notices, strangers, onChange } = this.#init
     // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one wakes an hour later; 3. its table names the other one as alive
     if (isOwnWord && isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
+    // the last table of a store that leaves still names its clients
+    if (areClientOnly(record) && isPresent(record) && areClientOnly(...table.present())) return false
     const known = table.get(record.id)
     const merged = table.merge(record, clock.now())
     if (merged === 'old') {
@@ -91,10 +93,24 @@ export class Verdicts {
     } else if (was && !is) {
       detector.order.delete(record.id)
       onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record, ...hasEnded ? { hasEnded } : {} })
+      if (!areClientOnly(record) && areClientOnly(...table.present())) this.#forgetClients()
     } else if (is) {
       onChange({ kind: 'update', member: record })
     }
     return is && merged.before === undefined
+  }
+
+  /**
+   * The last member that linked the client-only members has gone, so their silence says nothing. This node forgets
+   * them without a verdict, and learns of them from the next store as a new process does.
+   */
+  #forgetClients (): void {
+    const { self, table } = this.#init
+    for (const record of table.all()) {
+      if (record.id === self || !areClientOnly(record)) continue
+      this.#take({ ...record, state: 'left' })
+      table.delete(record.id)
+    }
   }
 
   /** Fills in a member's optional fields. 1. A peer tells of the member, and leaves them out; 2. the member sends them itself, at the same incarnation. */
@@ -117,7 +133,8 @@ export class Verdicts {
       return false
     }
     if (known !== undefined && record.state === 'suspect' && !this.#isMember(from)) return false
-    if (!this.#isTrusted(from, known)) {
+    // two client-only members cannot look each other up
+    if (!this.#isTrusted(from, known) && !areClientOnly(record, table.get(this.#init.self))) {
       // the death of a member that is not known here changes nothing
       if (isPresent(record)) strangers.introduce(record)
       return false

@@ -52,9 +52,7 @@ export class OperatorLog {
     const count = `${left} ${left === 1 ? 'member' : 'members'}`
     const address = multiaddrs.find(each => !isLoopback(each)) ?? multiaddrs[0]
     const where = address === undefined ? '' : ` at ${hostAndPort(address)}`
-    // two processes without an open port lose each other with the last member that leads from one to the other
-    const fate = address === undefined && weight === 0 && keepers === 0 ? 'died, or is out of reach' : 'died'
-    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `${who}${where} ${fate}: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`, fields)
+    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `${who}${where} died: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`, fields)
     // a graceful departure is routine, so it is not worth a warning of Node
     if (kind === 'leave' && this.#init.log !== undefined) this.#say('info', 'GROUPCACHE_MEMBER_LEFT', `${who} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`, fields)
     if (kind !== 'join' || before === undefined) return

@@ -50,6 +50,33 @@ describe('a client-only member', () => {
     })
   })
 
+  describe('whose only store is replaced', () => {
+    const WEBS = ['web0', 'web1', 'web2'] as const
+
+    for (const end of ['stop', 'kill'] as const) {
+      it(`reports no other client as dead, and finds them all again, after a ${end}`, async () => {
+        const cluster = await startCluster(['store', ...WEBS], byName)
+        const failed: string[] = []
+        for (const name of WEBS) {
+          cluster.member(name).addEventListener('member:fail', ({ detail }) => { failed.push(detail.name) })
+        }
+        await cluster[end]('store')
+        await sleep(15_000)
+        await cluster.add('store')
+        await eventually(() => cluster.names.every(name => cluster.member(name).members.length === 4), 3_000)
+        expect(failed.filter(name => name !== 'store')).to.deep.equal([])
+      })
+    }
+
+    it('caches its own loads as soon as the store is killed', async () => {
+      const cluster = await startCluster(['store', ...WEBS], byName)
+      const { web0 } = await cluster.group(unlessStore({}))
+      await cluster.kill('store')
+      for (let i = 0; i < 10; i++) await web0.get('k').then(() => sleep(100))
+      expect(cluster.loads).to.deep.equal(['web0 k'])
+    })
+  })
+
   describe('whose groups all have `hot: false`', () => {
     const start = async (): Promise<VirtualCluster<'store' | 'web' | 'fn'>> => startCluster(['store', 'web', 'fn'], byName)
 

@@ -174,7 +174,7 @@ export class SimNode implements Host {
     this.network.upset()
     void this.core.network.start()
     this.core.open()
-    this.membership.start([])
+    this.membership.start(['/ip4/127.0.0.1/tcp/4001'])
     this.core.view.put(this.membership.self)
     this.#findSeeds(seeds)
     if (this.#kept !== undefined) this.clock.setTimeout(() => { this.#hasLooked = true }, LOOKED_AFTER)

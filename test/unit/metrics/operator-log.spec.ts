@@ -23,15 +23,13 @@ describe('what an operator is told', () => {
     log.member('fail', { name: 'asks', weight: 0 }, undefined, 1)
     log.member('fail', { name: 'store' }, undefined, 4, 1)
     log.member('fail', { name: 'last store' }, undefined, 3, 0)
-    log.member('fail', { name: 'asks', weight: 0 }, undefined, 2, 0)
     expect(said).to.deep.equal([
       'MEMBER_DIED cluster "shop": member "m2" at 10.0.1.3:4001 died: 2 members now answer for its keys',
       'MEMBER_BACK cluster "shop": member "m2" is back after 40 s: 3 members',
       'MEMBER_BACK cluster "shop": member "new\\nline" takes the place of "m3", which died 10 min ago: 3 members',
       'MEMBER_DIED cluster "shop": member "asks" died: it had no keys',
       'MEMBER_DIED cluster "shop": member "store" died: 1 member now answers for its keys',
-      'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left',
-      'MEMBER_DIED cluster "shop": member "asks" died, or is out of reach: it had no keys'
+      'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left'
     ])
   })
 
