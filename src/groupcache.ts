@@ -35,7 +35,7 @@ import { outside } from './outside.js'
 import { settingsOf } from './settings.js'
 import { REMOVE, traced } from './tracing.js'
 import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
-import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfTakenName } from './warnings.js'
+import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfRefusal, warnOfTakenName } from './warnings.js'
 import { folderKeysOf } from './security/cluster-security.js'
 import { DAY, DISMISS, FIGURES } from './wire/messages.js'
 import { EVERY_GROUP } from './wire/removal.js'
@@ -100,7 +100,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     tagOf: makeTag
   })
 
-  readonly #search: Search = new Search(systemClock, () => { this.#readiness.recheck() })
+  readonly #search: Search = new Search(systemClock, () => { this.#readiness.recheck() }, warnOfRefusal)
   readonly #readiness = new Readiness(() => this.#cluster.core.names, () => this.members.length, this.#search)
   readonly #life = new Lifecycle({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
 

@@ -4,7 +4,6 @@ import { TimeoutError } from '@libp2p/interface'
 import { nextRound, rightAfter } from '../clock.js'
 import { abortReason, onAbortOf } from '../flight/abort-signal.js'
 import { NameTakenError } from '../errors.js'
-import { warnOfRefusal } from '../warnings.js'
 import type { Clock, Timer } from '../clock.js'
 import type { View } from './view.js'
 import type { Logger } from '@libp2p/interface'
@@ -20,12 +19,15 @@ export class Search {
   refusal: Error | undefined
   readonly #clock: Clock
   readonly #onOver: () => void
+  readonly #refusalIn: (err: unknown) => Error | undefined
   #underWay = 0
   /** Running members have had the time to answer. */
   #hasLooked = false
   #timer: Timer | undefined
 
-  constructor (clock: Clock, onOver: () => void) {
+  /** @param refusalIn - finds the refused handshake in the error of a dial */
+  constructor (clock: Clock, onOver: () => void, refusalIn: (err: unknown) => Error | undefined = () => undefined) {
+    this.#refusalIn = refusalIn
     this.#clock = clock
     this.#onOver = onOver
   }
@@ -62,7 +64,7 @@ export class Search {
       })
     }
     asking.then(end, (err: unknown) => {
-      this.refusal = warnOfRefusal(err) ?? this.refusal
+      this.refusal = this.#refusalIn(err) ?? this.refusal
       end()
     })
     return asking

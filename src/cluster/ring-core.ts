@@ -57,7 +57,7 @@ export interface RingCoreInit extends RosterInit {
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
   /** With manual membership there are no strangers, and no changes to announce. */
-  membership: () => Pick<Membership, 'self' | 'get' | 'all'> & Partial<Pick<Membership, 'strangers' | 'take'>>
+  membership: () => Pick<Membership, 'self' | 'all'> & Partial<Pick<Membership, 'get' | 'strangers' | 'take'>>
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
 }
@@ -83,7 +83,7 @@ export class RingCore {
       clock,
       random,
       // a member that this node cannot connect to can neither relay, nor say whether it hears another one
-      others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get(id))),
+      others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
       isWelcome: id => !this.roster.isExcluded(id),
       observer: init.observer,
       answers: this.#answers(),
@@ -97,7 +97,7 @@ export class RingCore {
       onStandstill: elapsed => { this.#returned(elapsed) },
       onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0,
       strangers: () => init.membership().strangers ?? [],
-      lacksLease: id => init.membership().get(id)?.lease === 'none',
+      lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
       hasOldMembers: () => init.membership().all().some(({ lease, state }) => lease === undefined && state !== 'left'),
       ownedLately: (keys, group) => this.roster.past.owned(keys, group),

@@ -19,7 +19,7 @@ import type { Logger } from '@libp2p/interface'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
-/** The longest chain of groups that load from each other which a removal covers at members of protocol 1.2. */
+/** The longest chain of groups that load from each other which a removal covers at members of version 0.1. */
 const MAX_CHAIN = 3
 
 export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
@@ -33,19 +33,19 @@ export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
   isRunning: () => boolean
   /** This node's own groups. */
   groups: ReadonlyMap<string, unknown>
-  /** Whether a member of protocol 1.2, which ignores {@link EVERY_GROUP}, may hold values. */
+  /** Whether a member of version 0.1, which ignores {@link EVERY_GROUP}, may hold values. */
   hasOldMembers?: () => boolean
   log: Logger
 }
 
 /** The result of an attempt: the keys or members that are left to retry, and the error of each member that was not reached. */
 interface Left { what: string[], unreached: Map<string, unknown> }
-type Attempt = (what: readonly string[]) => Promise<Left>
+type RemovalAttempt = (what: readonly string[]) => Promise<Left>
 /** Asks one member, for all or a part of the keys. */
-type Work = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
+type AskMember = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
 
 /** Removals of one tick that travel as one. */
-interface Batch extends PromiseWithResolvers<void> {
+interface RemovalBatch extends PromiseWithResolvers<void> {
   /** The first of the removals. The others differ only in their keys. */
   readonly removal: Removal
   readonly names: Set<string>
@@ -56,7 +56,7 @@ interface Batch extends PromiseWithResolvers<void> {
 export class Remover {
   readonly #init: RemoverInit
   /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
-  #batches: Map<string, Batch> | undefined
+  #batches: Map<string, RemovalBatch> | undefined
 
   constructor (init: RemoverInit) {
     this.#init = init
@@ -121,7 +121,7 @@ export class Remover {
   }
 
   /** Like {@link #persist}. @throws InvalidationIncompleteError naming the members that were not reached */
-  async #complete ({ group }: Removal, what: readonly string[], attempt: Attempt, isStopped: () => boolean): Promise<void> {
+  async #complete ({ group }: Removal, what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean): Promise<void> {
     const unreached = await this.#persist(what, attempt, isStopped)
     const members = [...unreached.keys()].map(id => this.#init.network.peer(id).peerId)
     if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members, cause: [...unreached.values()][0] })
@@ -178,7 +178,7 @@ export class Remover {
   }
 
   /** Returns an attempt to run `work` for members. It skips those that have no keys: they have left, or have no lease. */
-  #atEach ({ group }: Removal, work: Work): Attempt {
+  #atEach ({ group }: Removal, work: AskMember): RemovalAttempt {
     const { ring, lacksLease } = this.#init
     const hasKeys = (id: string): boolean => id === ring.self || (ring.has(id) && lacksLease?.(id) !== true)
     return ids => merge(ids.filter(hasKeys).map(id => this.#attempt([id], group, id, work, 'needs no successor')))
@@ -187,7 +187,7 @@ export class Remover {
   /**
    * Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does the work instead.
    */
-  async #attempt (what: readonly string[], group: string, owner: string, work: Work, successor?: 'needs no successor'): Promise<Left> {
+  async #attempt (what: readonly string[], group: string, owner: string, work: AskMember, successor?: 'needs no successor'): Promise<Left> {
     const { ring, network, log } = this.#init
     try {
       await work(owner, 'owner', what)
@@ -264,7 +264,7 @@ export class Remover {
   }
 
   /** Repeats `attempt` for up to INVALIDATION_TIMEOUT. @returns the members that the last attempt did not reach */
-  async #persist (what: readonly string[], attempt: Attempt, isStopped: () => boolean): Promise<Map<string, unknown>> {
+  async #persist (what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean): Promise<Map<string, unknown>> {
     const { clock } = this.#init
     const deadline = clock.now() + INVALIDATION_TIMEOUT
     for (let left = await attempt(what); ; left = await attempt(left.what)) {

@@ -31,7 +31,7 @@ export interface MemberRecord {
   readonly label?: string
   /**
    * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. Absent in members of
-   * protocol 1.2. It also counts when another member passes it on.
+   * version 0.1. It also counts when another member passes it on.
    */
   readonly lease?: string | undefined
 }

@@ -87,11 +87,11 @@ export class Membership {
   start (addresses: readonly string[]): void {
     this.#isRunning = true
     this.#connector = this.#newConnector()
-    const { self: { name, weight, lease } } = this.#init
+    const { groups: _groups, ...initial } = this.#init.self
     const { state, incarnation } = this.#self
     // after a goodbye the others believe only a higher incarnation
     this.#isNews = state === 'left'
-    this.#self = { ...this.#self, addresses, name, weight, lease, state: 'alive', incarnation: this.#isNews ? incarnation + 1 : incarnation }
+    this.#self = { ...this.#self, ...initial, addresses, state: 'alive', incarnation: this.#isNews ? incarnation + 1 : incarnation }
     this.#table.merge(this.#self, this.#init.clock.now())
     this.#acquaintance.announce()
     this.#timers.every(this.#init.timing.exchangeInterval, () => { this.#exchangeWithOne() })
