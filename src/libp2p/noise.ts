@@ -6,7 +6,7 @@
 
 import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
 import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
-import { Cipher, hasNodeCipher } from './cipher.js'
+import { getCiphers } from 'node:crypto'
 import { lapsed } from './lapsed.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { ICryptoInterface } from '@libp2p/noise'
@@ -146,11 +146,7 @@ export class NoiseMessages implements Decoder {
 
 // ---- the cryptography that Noise uses ----
 
-/** All nodes of a process share it, so that libsodium is loaded once. */
-let shared: ICryptoInterface | undefined
-
-/** Noise's option `crypto`. */
+/** Noise's option `crypto`. Its default encrypts long messages with a cipher that Bun and Node.js in FIPS mode lack. */
 export function noiseCrypto (): ICryptoInterface {
-  const { chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt } = new Cipher(hasNodeCipher() ? undefined : asCrypto)
-  return shared ??= { ...defaultCrypto, chaCha20Poly1305Encrypt, chaCha20Poly1305Decrypt }
+  return getCiphers().includes('chacha20-poly1305') ? defaultCrypto : { ...defaultCrypto, ...asCrypto }
 }

@@ -8,12 +8,12 @@
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MIN_RELEASED_BYTES, release } from '../tables/release.js'
-import { TAG_BYTES, encryptBorrowed, joined } from './cipher.js'
 import { lapsed } from './lapsed.js'
 import { trafficOf } from './traffic-meters.js'
-import type { BytesOrList } from './cipher.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
+
+type BytesOrList = Uint8Array | Uint8ArrayList
 
 /** The private parts of `@libp2p/utils` 7 that this file relies on. Every layer has them. */
 interface Layer {
@@ -68,6 +68,8 @@ interface Muxer {
 const HEADER_BYTES = 12
 const ESTABLISHED = 3
 const MAX_MESSAGE_BYTES = 65_535
+/** The authentication tag that ends a Noise message. */
+const TAG_BYTES = 16
 /** Largest payload of a frame that fits into one Noise message. */
 const MAX_FRAME_BYTES = MAX_MESSAGE_BYTES - TAG_BYTES - HEADER_BYTES
 
@@ -233,7 +235,9 @@ class ShortWay {
     const tcp = this.#tcp
     const room = spareRoom ?? new MessageRoom()
     spareRoom = undefined
-    const encrypted = encryptBorrowed(noise.handshake, room.frame(streamId, data))
+    const frame = room.frame(streamId, data)
+    // for a list, Noise returns the cipher's own buffers instead of a copy, and those can be released below
+    const encrypted = noise.handshake.encrypt(frame.length < MIN_RELEASED_BYTES ? frame : new Uint8ArrayList(frame))
     const sealed = room.message(encrypted)
     noise.metrics?.encryptedPackets.increment()
     // a socket that is behind keeps what it is given, and a short message should not keep a whole room
@@ -283,9 +287,9 @@ class ShortWay {
     const { handshake, metrics } = this.#noise
     try {
       if (message.length < TAG_BYTES) throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${message.length}`)
-      const plain = joined(handshake.decrypt(message))
+      const plain = handshake.decrypt(message)
       metrics?.decryptedPackets.increment()
-      return plain
+      return ArrayBuffer.isView(plain) ? plain : plain.subarray()
     } catch (err) {
       metrics?.decryptErrors.increment()
       throw err

@@ -1,14 +1,17 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { LeanEncrypter, NoiseMessages, decodeQuietly } from '../../../src/libp2p/noise.js'
+import { LeanEncrypter, NoiseMessages, decodeQuietly, noiseCrypto } from '../../../src/libp2p/noise.js'
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import '../../../src/polyfills.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultLogger } from '@libp2p/logger'
-import { noise } from '@libp2p/noise'
+import { noise, pureJsCrypto } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import * as fc from 'fast-check'
+import crypto from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
+import { all, patch } from '../../support/patch.js'
 import { until } from '../../support/until.js'
 import type { NoiseComponents } from '@libp2p/noise'
 
@@ -145,6 +148,24 @@ describe('the decoder of a Noise connection', () => {
       const before = { ...other }
       expect(decodeQuietly(other as unknown as MessageStream)).to.equal(false)
       expect(other).to.deep.equal(before)
+    }
+  })
+})
+
+describe('the cipher', () => {
+  it('works where node:crypto lacks ChaCha20, as in Bun', () => {
+    const refuse = () => (): never => { throw new Error('Unknown cipher') }
+    const node = { prototype: crypto }
+    const restore = all(patch(node, 'getCiphers', () => () => []), patch(node, 'createCipheriv', refuse), patch(node, 'createDecipheriv', refuse))
+    syncBuiltinESMExports()
+    try {
+      const [plain, nonce, context, key] = [bytes(10_000, 0), bytes(12, 1), bytes(0, 0), bytes(32, 2)]
+      const sealed = noiseCrypto().chaCha20Poly1305Encrypt(plain, nonce, context, key)
+      expect(sealed).to.deep.equal(pureJsCrypto.chaCha20Poly1305Encrypt(plain, nonce, context, key))
+      expect(noiseCrypto().chaCha20Poly1305Decrypt(sealed, nonce, context, key)).to.deep.equal(plain)
+    } finally {
+      restore()
+      syncBuiltinESMExports()
     }
   })
 })
