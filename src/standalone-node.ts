@@ -12,6 +12,7 @@ import { listenErrorOf } from './libp2p/error-texts.js'
 import { ownGossipsub } from './libp2p/own-gossipsub.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from './libp2p/leftovers.js'
 import { GroupcacheService } from './groupcache.js'
+import { lockWithoutTimers } from './libp2p/peer-store-lock.js'
 import { tellPublicAddresses } from './libp2p/public-addresses.js'
 import { meteredApart } from './libp2p/traffic-meters.js'
 import { newsTopicOf } from './peer/member-news.js'
@@ -65,8 +66,11 @@ const INBOUND_CONNECTIONS_PER_SECOND = 1_000
 /** Streams that a peer opens before this side has finished its handshake; one more than this ends the connection. */
 const MAX_EARLY_STREAMS = 100
 
-/** libp2p's peer store releases its locks by 1 ms timers, two in a row for a read. A stopping node waits for this many such timers in a row: on a busy machine, one longer timer would overtake them. */
-const LOCK_TIMERS = 4
+/**
+ * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:
+ * on a busy machine, one longer timer would overtake them.
+ */
+const QUEUE_TIMERS = 4
 
 /** The options that configure the libp2p node, and not the service. */
 type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: GroupcacheOptions[Name] | undefined }
@@ -105,6 +109,7 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
       identify: identify(),
       pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
       groupcache: (components: GroupcacheComponents) => {
+        lockWithoutTimers(components.peerStore)
         tellPublicAddresses(components.addressManager)
         cache = new StandaloneService(components, init, mayJoin)
         return cache.service
@@ -205,7 +210,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     await this.libp2p.stop()
     clearTimers()
     // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of node:timers/promises recurses for ever in Next.js 16.1
-    for (let i = 0; i < LOCK_TIMERS; i++) {
+    for (let i = 0; i < QUEUE_TIMERS; i++) {
       await new Promise<void>(nextRound)
       await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
     }

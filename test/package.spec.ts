@@ -123,14 +123,16 @@ describe('the package', function () {
       import { mock } from 'node:test'
       import { createTestCluster } from 'groupcache/testing'
       mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'setImmediate'] })
-      const cluster = await createTestCluster(5)
-      await cluster.add()
+      const cluster = await createTestCluster(3)
       await cluster.stop(0)
       await cluster.settled()
       const cache = await createGroupcache(HERE)
+      const { peerStore } = cache.libp2p
+      // a write waits for a read, and no write is lost
+      await Promise.all([peerStore.has(cache.peerId), ...['a', 'b'].map(tag => peerStore.merge(cache.peerId, { tags: { [tag]: {} } }))])
+      console.log(...(await peerStore.get(cache.peerId)).tags.keys())
       mock.timers.reset()
-      await Promise.all([cache.stop(), cluster.stop()])
-      console.log('stopped')`)).to.equal('stopped\n')
+      await Promise.all([cache.stop(), cluster.stop()])`)).to.equal('a b\n')
   })
 
   it("mends the lists of an application's own libp2p", async () => {
