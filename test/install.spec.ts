@@ -117,7 +117,7 @@ describe('installed into an empty folder', function () {
   it('from a git address', async function () {
     if (!existsSync(join(ROOT, '.git'))) leaveOut(this, 'there is no git history here')
     const { stdout } = await start('git', ['rev-parse', 'HEAD'], { cwd: ROOT })
-    await start('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`], { cwd: folder })
+    await npm('install', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`)
     expectSmall()
     await works()
   })
