@@ -32,6 +32,15 @@ describe('the code in the documents', function () {
     expect(errorsIn(snippets)).to.deep.equal([])
   })
 
+  // these blocks need packages that only the example installs, so they are compared instead of compiled
+  it('is that of the tested example, on the page about databases', () => {
+    const unindented = (code: string): string => code.trim().replaceAll(/^ +/gm, '')
+    const example = unindented(readDocument('examples/database/drizzle.ts') + readDocument('examples/database/prisma.ts'))
+    const excerpts = codeBlocks(readDocument('docs/with-your-database.md')).filter(({ language }) => language === 'typescript')
+    expect(excerpts).to.have.length(4)
+    for (const { code } of excerpts) expect(example).to.include(unindented(code))
+  })
+
   it('would be found out', () => {
     const errors = errorsIn([
       { name: 'README.md:7', code: "await users.get('1')\nawait users.fetch('1')" },
