@@ -390,9 +390,9 @@ export class Peer implements Other {
     this.#link.requester().then(requester => { requester.ask(request) }, (err: unknown) => { request.reject(err as Error) })
   }
 
-  /** Until this {@link Clock.now}, sends no request whose question or answer may be large: the network may lose it. */
-  avoidLarge (until: number): void {
-    this.#largeAgainAt = until
+  /** For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it. */
+  avoidLarge (ms: number): void {
+    this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#settings.clock.now() + ms)
   }
 
   /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */

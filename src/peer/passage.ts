@@ -4,13 +4,12 @@
 // 1. Reconnect. A member has been silent for a second: this node opens a new connection. If that succeeds and the member
 //    is still silent, the old connections end. If it fails but others hear the member, they end too, and requests are relayed.
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
-// 3. Warn. If the new connection goes silent as well, large packets are lost, and the two fall back for a minute.
+// 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
 import { pause } from '../clock.js'
-import { BRIEF_FALLBACK, MAX_MEMBERS } from '../constants.js'
+import { BRIEF_FALLBACK } from '../constants.js'
 import { ConnectionLostError } from '../errors.js'
 import { hangUp } from '../libp2p/yamux.js'
-import { putLast } from '../limits.js'
 import { cutOffAt, messagesOf, sendMessages } from './streams.js'
 import type { Clock } from '../clock.js'
 import type { Dialler } from './dialler.js'
@@ -33,18 +32,17 @@ export interface PassageInit {
 const GRACE = 250
 /** Milliseconds for a new connection, and for an answer on it. */
 const PATIENCE = 1_000
-/** Milliseconds of a fallback for lost packets. A connection that goes silent within as long after a fallback repeats it. */
+/** Milliseconds of a fallback when large packets are lost. If they still are then, the connection goes silent again. */
 const LONG_FALLBACK = 60_000
 /** How many silent members are dialled at a time. If all are silent, the fault is with this node or its network. */
 const MAX_LOOKING = 2
-/** Members of version 0.1 test the path with a message of this size. */
-const LIMITS = { maxDataLength: 16 * 1024, maxWaiting: 32 * 1024 }
+/** Fills even the largest packets, which have 9,000 bytes. */
+const LARGE = new Uint8Array(16 * 1024)
+const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 
 export class Passage {
   readonly #init: PassageInit
   readonly #looking = new Set<string>()
-  /** By peer id, when the last fallback ends. At most MAX_MEMBERS. */
-  readonly #fallbacks = new Map<string, number>()
 
   constructor (init: PassageInit) {
     this.#init = init
@@ -60,48 +58,62 @@ export class Passage {
 
   /** Called when a member does not answer on a direct connection. Never rejects. */
   async look (peer: Peer): Promise<void> {
-    const { dialler, network, clock, log } = this.#init
+    const { dialler, log, onLargeLost } = this.#init
     if (this.#looking.has(peer.id) || this.#looking.size >= MAX_LOOKING) return
     this.#looking.add(peer.id)
-    let useless = dialler.connectionsTo(peer.peerId)
     try {
-      const fresh = await dialler.connectAnew(peer.peerId, PATIENCE)
-      await pause(clock, GRACE)
-      if (peer.isSilent) await this.#fallBackWith(peer, fresh)
-      else useless = dialler.connectionsTo(peer.peerId).length > 1 ? [fresh] : []
+      const fresh = await this.#reconnect(peer)
+      if (fresh === undefined) return
+      const trial = await dialler.connectAnew(peer.peerId, PATIENCE)
+      const isEchoed = await this.#echo(trial, LARGE).then(() => true, () => false)
+      end([trial])
+      if (isEchoed) return
+      onLargeLost(peer.id)
+      // if both ends have reconnected, the other one may have ended `fresh`
+      await this.#fallBack(peer, dialler.connectionsTo(peer.peerId)[0] ?? fresh, LONG_FALLBACK)
     } catch (err) {
-      log('%s is silent, also on a new connection - %e', peer.id, err)
-      if (await network.reach.unreached(peer.id) !== 'heard' || !peer.isSilent) useless = []
+      log('the connection to %s could not be replaced - %e', peer.id, err)
+    } finally {
+      this.#looking.delete(peer.id)
     }
-    for (const connection of useless) hangUp(connection, new ConnectionLostError('it is silent, or not needed'))
-    this.#looking.delete(peer.id)
+  }
+
+  /** @returns the connection that has replaced the silent ones; undefined = none has */
+  async #reconnect (peer: Peer): Promise<Connection | undefined> {
+    const { dialler, network, clock } = this.#init
+    const old = dialler.connectionsTo(peer.peerId)
+    const fresh = await dialler.connectAnew(peer.peerId, PATIENCE).catch(async (err: unknown) => {
+      if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) end(old)
+      throw err
+    })
+    await pause(clock, GRACE)
+    if (!peer.isSilent) {
+      if (dialler.connectionsTo(peer.peerId).length > 1) end([fresh])
+      return undefined
+    }
+    await this.#fallBack(peer, fresh, BRIEF_FALLBACK)
+    end(old)
+    return fresh
   }
 
   /** Makes both ends fall back. Otherwise the peer's requests would hold up the new connection as well. */
-  async #fallBackWith (peer: Peer, connection: Connection): Promise<void> {
-    const { protocol, clock, onLargeLost } = this.#init
-    const endedAgo = clock.now() - (this.#fallbacks.get(peer.id) ?? -Infinity)
-    // both ends may be at this at once, and a fallback that has not ended is the other end's answer to the same silence
-    const isRepeat = endedAgo >= 0 && endedAgo < LONG_FALLBACK
-    const ms = isRepeat ? LONG_FALLBACK : BRIEF_FALLBACK
+  async #fallBack (peer: Peer, connection: Connection, ms: number): Promise<void> {
+    peer.avoidLarge(ms)
     const message = Buffer.alloc(4)
     message.writeUInt32BE(ms)
+    await this.#echo(connection, message)
+  }
+
+  /** Rejects unless the peer echoes the message in time. */
+  async #echo (connection: Connection, message: Uint8Array): Promise<void> {
     const signal = AbortSignal.timeout(PATIENCE)
-    const stream = await connection.newStream(protocol, { signal })
+    const stream = await connection.newStream(this.#init.protocol, { signal })
     await cutOffAt(stream, signal, async () => {
       const answers = messagesOf(stream, LIMITS)
       await sendMessages(stream, [message])
       await answers.next()
       await stream.close()
     })
-    this.#fallBack(peer, ms)
-    if (isRepeat) onLargeLost(peer.id)
-  }
-
-  #fallBack (peer: Peer, ms: number): void {
-    const until = Math.max(this.#init.clock.now() + ms, this.#fallbacks.get(peer.id) ?? 0)
-    putLast(this.#fallbacks, peer.id, until, MAX_MEMBERS)
-    peer.avoidLarge(until)
   }
 
   readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
@@ -109,7 +121,7 @@ export class Passage {
     try {
       await cutOffAt(stream, AbortSignal.timeout(PATIENCE), async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
-          if (message.byteLength === 4) this.#fallBack(network.peer(remotePeer), message.getUint32(0))
+          if (message.byteLength === 4) network.peer(remotePeer).avoidLarge(message.getUint32(0))
           await sendMessages(stream, [message.subarray()])
         }
         await stream.close()
@@ -118,4 +130,8 @@ export class Passage {
       log('a message of %p about its connection was not answered - %e', remotePeer, err)
     }
   }
+}
+
+function end (connections: readonly Connection[]): void {
+  for (const connection of connections) hangUp(connection, new ConnectionLostError('it is silent, or not needed'))
 }

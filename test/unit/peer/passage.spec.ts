@@ -16,13 +16,14 @@ const [NEAR, FAR] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12
 interface Situation {
   /** Whether a new connection can be made. */
   connects?: boolean
+  losesLarge?: boolean
   hearsay?: Hearsay
   /** The peer answers on its old connection by the time that it has on a new one. */
   wasBusy?: boolean
 }
 
-/** @param pauses - milliseconds before each silence @returns the connections that are left, and for how long each end avoids what is large */
-async function look ({ connects = true, hearsay = 'silent', wasBusy = false }: Situation, pauses = [0]): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
+/** @returns the connections that are left, and for how long each end avoids what is large */
+async function look ({ connects = true, losesLarge = false, hearsay = 'silent', wasBusy = false }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
   let connections: Array<Connection & { name: string }> = []
@@ -35,7 +36,13 @@ async function look ({ connects = true, hearsay = 'silent', wasBusy = false }: S
       remotePeer: FAR,
       newStream: async () => {
         const ends = FakeStream.pair()
-        for (const [i, end] of ends.entries()) Object.assign(end, { close: async () => { ends[1 - i]?.closeByPeer('remoteCloseWrite') } })
+        for (const [i, end] of ends.entries()) {
+          const send = end.send.bind(end)
+          Object.assign(end, {
+            send: (data: Uint8Array) => (losesLarge && data.byteLength > 1_400) || send(data),
+            close: async () => { ends[1 - i]?.closeByPeer('remoteCloseWrite') }
+          })
+        }
         void handler?.(ends[1].stream, { remotePeer: NEAR } as Connection)
         return ends[0].stream
       },
@@ -44,7 +51,7 @@ async function look ({ connects = true, hearsay = 'silent', wasBusy = false }: S
     connections.push(connection)
     return connection
   }
-  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, isSilent: !wasBusy, avoidLarge: (until: number) => { avoids[at].push(until - clock.now()) } }) as unknown as Peer
+  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, isSilent: !wasBusy, avoidLarge: (ms: number) => { avoids[at].push(ms) } }) as unknown as Peer
   const passageOf = (at: 'near' | 'far', other: PeerId): Passage => new Passage({
     protocol: '/passage/1.2.0',
     dialler: {
@@ -62,11 +69,8 @@ async function look ({ connects = true, hearsay = 'silent', wasBusy = false }: S
   })
   const [near, far] = [passageOf('near', FAR), passageOf('far', NEAR)]
   await Promise.all([near.start(), far.start()])
-  for (const [i, pause] of pauses.entries()) {
-    await clock.advance(pause)
-    connect(`old ${i + 1}`)
-    await Promise.all([near.look(peerOf('near', FAR)), clock.advance(250)])
-  }
+  connect('old 1')
+  await Promise.all([near.look(peerOf('near', FAR)), clock.advance(250)])
   await Promise.all([near.stop(), far.stop()])
   return { left: connections.map(({ name }) => name), avoids, lost }
 }
@@ -76,13 +80,9 @@ describe('a silent peer', () => {
     expect(await look({})).to.deep.equal({ left: ['new 1'], avoids: { near: [BRIEF_FALLBACK], far: [BRIEF_FALLBACK] }, lost: [] })
   })
 
-  it('counts as one that large packets do not reach when the new connection goes silent too', async () => {
-    const { avoids, lost } = await look({}, [0, 5_000])
-    expect([avoids.near.at(-1), avoids.far.at(-1), lost]).to.deep.equal([60_000, 60_000, [FAR.toString()]])
-  })
-
-  it('does not count so when that happens minutes later, or during the fallback', async () => {
-    for (const pause of [120_000, 0]) expect((await look({}, [0, pause])).lost).to.deep.equal([])
+  it('is reported, and both ends avoid large messages for a minute, when these are lost', async () => {
+    const { left, avoids, lost } = await look({ losesLarge: true })
+    expect([left, avoids.near.at(-1), avoids.far.at(-1), lost]).to.deep.equal([['new 1'], 60_000, 60_000, [FAR.toString()]])
   })
 
   it('is left to the membership when no new connection can be made', async () => {
