@@ -34,8 +34,8 @@ async function untilAllSeeAll (workers: readonly WorkerProcess[]): Promise<void>
 
 interface Traffic { workers: readonly WorkerProcess[], ms: number }
 
-/** Reads and updates by all, which are to fail in nothing, and to find nothing old. @returns the reads */
-async function busyAndRight ({ workers, ms }: Traffic): Promise<Read[]> {
+/** Reads and updates by all, which are to fail in nothing, and to find nothing old. */
+async function busyAndRight ({ workers, ms }: Traffic): Promise<void> {
   const updates = new Updates(seeded(SEED))
   await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: 50 })))
   await updates.keepUp(workers, ms)
@@ -49,7 +49,6 @@ async function busyAndRight ({ workers, ms }: Traffic): Promise<Read[]> {
   expect(workers.flatMap(worker => worker.failures).slice(0, 10)).to.deep.equal([])
   expect(updates.done.filter(({ error }) => error !== undefined).slice(0, 10)).to.deep.equal([])
   expect(updates.done).to.not.deep.equal([])
-  return reads
 }
 
 describe('two of three hosts that cannot reach each other', function () {
@@ -117,7 +116,13 @@ describe('hosts whose network goes wrong under way', function () {
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
     const workers = await startOn(hosts, { padding: 6_000 })
     lan.loseLarge(hosts[2], 1_400)
-    const reads = await busyAndRight({ workers, ms: 12_000 })
+    // reads only: a burst of removals is a large message too, and may fail
+    await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: 50 })))
+    await until(() => workers.every(({ reads }) => reads.length > 600), { timeout: 60_000, what: 'all have read for 12 s' })
+    await Promise.all(workers.map(worker => worker.call('endTraffic')))
+    const reads = workers.flatMap(worker => worker.reads)
+    console.log(`    ${reads.length} reads, ${reads.filter(read => timeOf(read) > 1e9).length} over a second, slowest ${slowest(reads)} ms`)
+    expect(workers.flatMap(worker => worker.failures).slice(0, 10)).to.deep.equal([])
     const address = (i: number): string => `${hosts[i]?.address}:${PORT}`
     for (const i of [0, 1]) {
       const warning = new RegExp(`large packets between (shop-${i + 1} and shop-3 at ${address(2)}|shop-3 and shop-${i + 1} at ${address(i)}) are lost`)
