@@ -469,7 +469,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** The last `most` removals of a tag or of a whole group that this node was told of, the latest first. */
   wideRemovals (most: number): WideRemoval[] {
-    return this.#cluster.core.wideRemovals(most)
+    return this.#cluster.core.coherence.removals.wide(most)
   }
 
   /** Runs listeners outside of any caller's async context. */

@@ -48,7 +48,7 @@ export interface KeeperInit {
   network: Network
   /** Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies` the groups have. */
   inheritsFrom: (id: string) => boolean
-  coherence: Pick<Coherence, 'standing' | 'takeOverCheck' | 'hearFrom' | 'knows' | 'drops' | 'isToldAll' | 'toldAll' | 'onTakeOver'>
+  coherence: Coherence
   clock: Clock
   /** From 0 to 1, as Math.random. */
   random: () => number
@@ -91,11 +91,11 @@ export class Keeper {
     if (known?.number !== number || !known.bond.under.isRunning(now) || !this.#isWhole(known) || now >= standing.until) return this.#renew(from)
     known.isAnswered = true
     this.#keepUp(known.bond.under)
-    if (now >= known.hearAgainAt && heard.some(ticket => !coherence.knows(ticket) && !known.heard.has(ticket))) return this.#hear(from, known, heard)
+    if (now >= known.hearAgainAt && heard.some(ticket => !coherence.coordinator.knows(ticket) && !known.heard.has(ticket))) return this.#hear(from, known, heard)
     if (values.length === 0) return { bond: number, isKept: true, hasOthers: true, refused: [] }
     const server = groups.get(group)
     if (server === undefined) throw new GroupNotFoundError(group)
-    coherence.onTakeOver()
+    coherence.catchUp.onTakeOver()
     const told = new Set(heard)
     const isHeard = (ticket: Ticket): boolean => told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
     const isCurrent = ({ key, tags }: SentValue): boolean => isOwner ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags) : takeOverCheck.isUpToDate(isHeard, group, key, tags)
@@ -160,7 +160,7 @@ export class Keeper {
     }
     // copies under the old bond count no more
     if (present !== undefined) present.bond.isSafe = false
-    this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.drops, isAnswered: false, hasCopies: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
+    this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.catchUp.drops, isAnswered: false, hasCopies: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
     return { bond: number, isKept: false, hasOthers: false, refused: [] }
   }
 
@@ -244,7 +244,7 @@ export class Keeper {
 
   /** Whether the copies kept under a bond are still here, apart from evicted and removed ones. */
   #isWhole ({ drops }: { readonly drops: number }): boolean {
-    return drops === this.#init.coherence.drops
+    return drops === this.#init.coherence.catchUp.drops
   }
 
   /** Keeps the lease running as long as the owner goes on checking its copies. */

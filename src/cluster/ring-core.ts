@@ -24,7 +24,6 @@ import type { MemberRecord } from '../membership/member-record.js'
 import type { HandOverProgress } from '../interface/groupcache.js'
 import type { Figures, FiguresQuestion } from '../wire/figures.js'
 import type { Probed } from '../wire/messages.js'
-import type { WideRemoval } from '../coherence/removal-memory.js'
 import type { NetworkInit } from '../peer/network.js'
 import type { HandOverLimits } from './replicator.js'
 import type { NameCheckInit } from './readiness.js'
@@ -119,12 +118,12 @@ export class RingCore {
     const { groups } = this.#init
     const { roster } = this
     return new Answerers(servedBy(groups, roster.view.denied, (member, group) => { roster.affirm(member, group) }))
-      .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.serveRemove(ticket, removal, hop))
+      .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
       .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
       .on(STORE, (_peer, { ticket, replacement, hop }) => this.coherence.serveStore(ticket, replacement, hop))
-      .on(FORGET, (peer, { ticket, removal }) => this.coherence.serveForget(peer, ticket, removal))
-      .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.serveRemove(ticket, removal, hop))
-      .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.serveForget(peer, ticket, removal))
+      .on(FORGET, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
+      .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
+      .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
       // where answers are traced, each key has a trace of its own
       .on(GET_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys))
       .on(TAKE_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys)))
@@ -166,11 +165,6 @@ export class RingCore {
 
   get view (): View {
     return this.roster.view
-  }
-
-  /** See {@link RemovalLog.wide}. */
-  wideRemovals (most: number): WideRemoval[] {
-    return this.coherence.wideRemovals(most)
   }
 
   /** This node begins a group, which is among `groups` already. It takes its keys over from members that have it, as one that joins does. */
@@ -403,7 +397,7 @@ export class RingPeers extends GroupRing implements Peers {
 
   takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
     const { coherence } = this.#init
-    coherence.onTakeOver()
+    coherence.catchUp.onTakeOver()
     return coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
   }
 

@@ -35,20 +35,21 @@ export interface CatchUpInit {
 }
 
 export class CatchUp {
+  /** When this node last dropped everything because a peer's log was too short. It may have missed removals before. */
+  droppedAt = -Infinity
+  /** How often this node has dropped everything. After a change, it does not know what was removed meanwhile. */
+  drops = 0
   readonly #init: CatchUpInit
   readonly #underWay = new Map<string, Promise<void>>()
   /** The members that have told this node which removals it missed. */
   readonly #told = new Set<string>()
   #startedAt = 0
-  /** When this node last dropped everything because a peer's log did not reach back far enough; −Infinity = not since the start. */
-  #droppedAt = -Infinity
   /** When this node met its first member. Before that, it had nobody to take values over from. */
   #firstMetAt: number | undefined
   /** The members that joined within COMPANY of the first member. At most MAX_MEMBERS. */
   readonly #companions = new Set<string>()
   /** The peers that this node knew of when it first took over a value; undefined = it has taken over none. */
   #knownAtTakeOver: ReadonlySet<string> | undefined
-  #drops = 0
 
   constructor (init: CatchUpInit) {
     this.#init = init
@@ -57,7 +58,7 @@ export class CatchUp {
   /** From now on this node may hold values. */
   start (): void {
     this.#startedAt = this.#init.clock.now()
-    this.#droppedAt = -Infinity
+    this.droppedAt = -Infinity
     this.#firstMetAt = undefined
     this.#companions.clear()
     this.#knownAtTakeOver = undefined
@@ -67,11 +68,6 @@ export class CatchUp {
   /** Notes that this node holds values that are `elapsed` milliseconds old. Members that it meets from now on are asked for the removals since then. */
   holdSince (elapsed: number): void {
     this.#startedAt = Math.min(this.#startedAt, this.#init.clock.now() - elapsed)
-  }
-
-  /** When this node last dropped everything because a peer's log was too short. It may have missed removals before that. */
-  get droppedAt (): number {
-    return this.#droppedAt
   }
 
   /** A member has come. */
@@ -84,11 +80,6 @@ export class CatchUp {
   /** This node is about to take over values from another member. */
   onTakeOver (): void {
     this.#knownAtTakeOver ??= new Set(this.#init.named())
-  }
-
-  /** How often this node has dropped everything. If the count has changed, this node does not know what was removed meanwhile. */
-  get drops (): number {
-    return this.#drops
   }
 
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
@@ -128,7 +119,7 @@ export class CatchUp {
     const now = this.#init.clock.now()
     const contactAt = this.#init.network.peer(id).lastContact ?? -Infinity
     const at = contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - ALL_REMEMBERED
-    return Math.max(at, this.#droppedAt)
+    return Math.max(at, this.droppedAt)
   }
 
   /**
@@ -141,7 +132,7 @@ export class CatchUp {
 
   /** Whether this node meets a companion for the first time, and had taken over values before anybody named it. That peer may be B, a second after a partition. */
   #isLateCompanion (id: string): boolean {
-    if (this.#knownAtTakeOver?.has(id) !== false || this.#droppedAt > this.#startedAt) return false
+    if (this.#knownAtTakeOver?.has(id) !== false || this.droppedAt > this.#startedAt) return false
     return (this.#init.network.peer(id).lastContact ?? -Infinity) < this.#startedAt && this.#isCompanion(id, this.#init.clock.now())
   }
 
@@ -188,10 +179,10 @@ export class CatchUp {
     const missed = await this.#ask(id, elapsed, timeout)
     if (missed === 'all') {
       // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was told of every removal since
-      if (Math.max(elapsed, clock.now() - this.#droppedAt) < MAX_STANDSTILL) return
+      if (Math.max(elapsed, clock.now() - this.droppedAt) < MAX_STANDSTILL) return
       this.dropAll()
       // later catch-ups start here; otherwise each would get 'all' again
-      this.#droppedAt = clock.now()
+      this.droppedAt = clock.now()
       return
     }
     this.#init.learn(missed, id)
@@ -213,7 +204,7 @@ export class CatchUp {
   #dropValues (): void {
     const { groups, network, log } = this.#init
     log('dropping everything: too much was missed')
-    this.#drops++
+    this.drops++
     for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
     // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))

@@ -5,7 +5,8 @@ import { NotStartedError } from '@libp2p/interface'
 import { pause, within } from '../clock.js'
 import { LEASE, MAX_MEMBERS, TAKE_OVER_TIMEOUT, REMOVALS_KEPT_FOR } from '../constants.js'
 import { InvalidationIncompleteError } from '../errors.js'
-import { abortReason, onAbortOf } from '../flight/abort-signal.js'
+import { untilAborted } from '../flight/abort-signal.js'
+import { putLast } from '../limits.js'
 import { Announcer } from './announcer.js'
 import { CatchUp, Reunion } from './catch-up.js'
 import { Coordinator } from './coordinator.js'
@@ -20,7 +21,6 @@ import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/remov
 import type { Others } from '../peer/port.js'
 import type { CoordinatorInit } from './coordinator.js'
 import type { Forgetful, Ring } from './network.js'
-import type { WideRemoval } from './removal-memory.js'
 import type { RemoverInit } from './remover.js'
 
 /** Milliseconds to wait before asking members again that have not told this node what it missed. */
@@ -28,7 +28,8 @@ const RETRY_PAUSE = 200
 /** Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the time, and may be frozen again already. */
 const ASKER_PATIENCE = 300
 
-export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'>, Pick<RemoverInit, 'lacksLease' | 'hasOldMembers'> {
+export interface CoherenceInit
+  extends Pick<CoordinatorInit, 'ownedLately'>, Pick<RemoverInit, 'lacksLease' | 'hasOldMembers'> {
   ring: Ring
   network: Others
   groups: ReadonlyMap<string, Forgetful>
@@ -49,17 +50,17 @@ export interface CoherenceInit extends Pick<CoordinatorInit, 'ownedLately'>, Pic
 export class Coherence {
   readonly standing: Standing
   readonly takeOverCheck: TakeOverCheck
+  readonly removals: RemovalLog
+  readonly coordinator: Coordinator
+  readonly catchUp: CatchUp
   /** The recent removals that this node has heard of. */
   readonly #recent = new RecentRemovals()
   readonly #init: CoherenceInit
-  readonly #removals: RemovalLog
   readonly #announcer: Announcer
-  readonly #coordinator: Coordinator
   readonly #remover: Remover
-  readonly #catchUp: CatchUp
   readonly #reunion: Reunion
   /** Members that left the ring, and may come back with values. */
-  readonly #lost = new Set<string>()
+  readonly #lost = new Map<string, true>()
   #isRunning = false
   /**
    * When this process last woke. The log does not age for a while after that: 1. this process logs a removal, and is frozen for an hour; 2. it wakes, logs another removal, and
@@ -76,14 +77,26 @@ export class Coherence {
   constructor (init: CoherenceInit) {
     this.#init = init
     const { groups, clock } = init
-    this.#removals = new RemovalLog(clock, () => clock.now() < this.standing.until && clock.now() >= this.#wokenAt + REMOVALS_KEPT_FOR)
+    this.removals = new RemovalLog(clock, () =>
+      clock.now() < this.standing.until && clock.now() >= this.#wokenAt + REMOVALS_KEPT_FOR)
     this.#announcer = new Announcer(init)
     this.takeOverCheck = new TakeOverCheck({ ...init, recent: this.#recent })
-    this.#coordinator = new Coordinator({ ...init, heardBy: id => this.takeOverCheck.heardBy(id), announcer: this.#announcer, removals: this.#removals, recent: this.#recent })
+    this.coordinator = new Coordinator({
+      ...init,
+      heardBy: id => this.takeOverCheck.heardBy(id),
+      announcer: this.#announcer,
+      removals: this.removals,
+      recent: this.#recent
+    })
     const isRunning = (): boolean => this.#isRunning
-    this.#remover = new Remover({ ...init, isRunning, announcer: this.#announcer, coordinator: this.#coordinator })
-    this.#catchUp = new CatchUp({ ...init, recent: this.#recent, named: () => [...init.ring.others(), ...init.strangers?.() ?? []], learn: (missed, from) => { this.#coordinator.learn(missed, from) } })
-    this.#reunion = new Reunion({ ...init, catchUp: this.#catchUp, isRunning })
+    this.#remover = new Remover({ ...init, isRunning, announcer: this.#announcer, coordinator: this.coordinator })
+    this.catchUp = new CatchUp({
+      ...init,
+      recent: this.#recent,
+      named: () => [...init.ring.others(), ...init.strangers?.() ?? []],
+      learn: (missed, from) => { this.coordinator.learn(missed, from) }
+    })
+    this.#reunion = new Reunion({ ...init, catchUp: this.catchUp, isRunning })
     this.standing = new Standing({
       clock,
       onLapse: () => { for (const group of groups.values()) group.detachAll() },
@@ -98,7 +111,7 @@ export class Coherence {
   start (): void {
     this.#isRunning = true
     this.#stoppedWith = undefined
-    this.#catchUp.start()
+    this.catchUp.start()
     this.standing.start()
   }
 
@@ -130,56 +143,39 @@ export class Coherence {
 
   // ---- for other members ----
 
-  serveRemove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
-    return this.#coordinator.remove(ticket, removal, hop)
-  }
-
   async serveSet (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<number> {
-    return this.#unlessOverdue(ticket, replacement, hop, () => this.#coordinator.set(ticket, replacement, hop))
+    return this.#unlessOverdue(ticket, replacement, hop, () => this.coordinator.set(ticket, replacement, hop))
   }
 
   async serveStore (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<void> {
-    await this.#unlessOverdue(ticket, replacement, hop, () => this.#coordinator.store(ticket, replacement, hop))
+    await this.#unlessOverdue(ticket, replacement, hop, () => this.coordinator.store(ticket, replacement, hop))
   }
 
   /** Runs `store`. A member that was frozen catches up first, and only removes the key if it was set or removed meanwhile, or if nobody can say: the value may be old. */
   #unlessOverdue<T> (ticket: Ticket, replacement: Replacement, hop: Hop, store: () => Promise<T>): Promise<T | number> {
-    const { drops } = this.#catchUp
+    const { drops } = this.catchUp
     const { group, key, tags } = replacement
     const since = this.#init.clock.now()
     const wasFrozen = since >= this.standing.until
-    return this.#inGoodStanding(async () => wasFrozen && (drops !== this.#catchUp.drops || this.#recent.mayHave(group, key, tags, since))
-      ? this.#coordinator.remove(ticket, { kind: 'keys', group, keys: [key] }, hop)
+    return this.#inGoodStanding(async () => wasFrozen &&
+      (drops !== this.catchUp.drops || this.#recent.mayHave(group, key, tags, since))
+      ? this.coordinator.remove(ticket, { kind: 'keys', group, keys: [key] }, hop)
       : store())
   }
 
-  serveForget (from: string, ticket: Ticket, removal: Removal): Promise<void> {
-    return this.#coordinator.forget(from, ticket, removal)
-  }
-
   serveCatchUp (elapsed: number): Announced[] | 'all' {
-    return this.#removals.missedIn(elapsed)
+    return this.removals.missedIn(elapsed)
   }
 
   /** Returns this node's log of removals, for processes that start after it has stopped. */
   heardOf (): ReturnType<RemovalLog['all']> {
-    const heard = this.#removals.all()
-    return { ...heard, completeFor: Math.min(heard.completeFor, this.#init.clock.now() - this.#catchUp.droppedAt) }
-  }
-
-  /** See {@link CatchUp.holdSince}. */
-  holdSince (elapsed: number): void {
-    this.#catchUp.holdSince(elapsed)
-  }
-
-  /** See {@link CatchUp.onTakeOver}. */
-  onTakeOver (): void {
-    this.#catchUp.onTakeOver()
+    const heard = this.removals.all()
+    return { ...heard, completeFor: Math.min(heard.completeFor, this.#init.clock.now() - this.catchUp.droppedAt) }
   }
 
   /** Catches up with a peer that begins to ask. This node answers the peer once this resolves, and not at all if it rejects. */
   onPeer (id: string): Promise<void> {
-    return this.#catchUp.with(id)
+    return this.catchUp.with(id)
   }
 
   /** Asks a member for the removals of the last `elapsed` milliseconds, and applies them. @returns false = the member does not remember them all; undefined = it does not answer */
@@ -188,7 +184,7 @@ export class Coherence {
     try {
       const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => undefined)
       if (missed === undefined || missed === 'all') return missed && false
-      this.#coordinator.learn(missed, id)
+      this.coordinator.learn(missed, id)
       return true
     } catch (err) {
       log('%s did not say what was removed - %e', id, err)
@@ -202,13 +198,13 @@ export class Coherence {
    * 3. another member reports that set as a missed removal, and this node forgets the value.
    */
   get isToldAll (): boolean {
-    return this.#catchUp.isToldBy(this.#init.ring.others())
+    return this.catchUp.isToldBy(this.#init.ring.others())
   }
 
   /** Resolves when {@link isToldAll} holds, a member fails to answer, or TAKE_OVER_TIMEOUT has passed. */
   async toldAll (): Promise<void> {
     const { ring, clock } = this.#init
-    if (!this.isToldAll) await within(clock, TAKE_OVER_TIMEOUT, this.#catchUp.hear(ring.others()), () => {})
+    if (!this.isToldAll) await within(clock, TAKE_OVER_TIMEOUT, this.catchUp.hear(ring.others()), () => {})
   }
 
   /** Resolves when all members have told this node what it missed. @returns false = some did not within {@link LEASE}, or the node has stopped */
@@ -225,50 +221,34 @@ export class Coherence {
     return this.#isRunning && this.isToldAll
   }
 
-  /** Whether this node has heard of a removal. */
-  knows (ticket: Ticket): boolean {
-    return this.#coordinator.knows(ticket)
-  }
-
-  /** How often this node has dropped all its values. */
-  get drops (): number {
-    return this.#catchUp.drops
-  }
-
-  /** See {@link RemovalLog.wide}. */
-  wideRemovals (most: number): WideRemoval[] {
-    return this.#removals.wide(most)
-  }
-
   // ---- changes of the ring ----
 
   /** @param lost - the member that left, if nothing else has changed */
   onRingChange (lost?: string): void {
     this.#announcer.onRingChange(lost)
-    this.#coordinator.onRingChange()
+    this.coordinator.onRingChange()
   }
 
   onLost (id: string): void {
     this.takeOverCheck.forget(id)
-    this.#catchUp.onLost(id)
+    this.catchUp.onLost(id)
     this.#reunion.onLost()
-    this.#lost.add(id)
-    for (const oldest of this.#lost) {
-      if (this.#lost.size <= MAX_MEMBERS) break
-      this.#lost.delete(oldest)
-    }
+    putLast(this.#lost, id, true, MAX_MEMBERS)
   }
 
   /** A member that comes back may have been on the other side of a partition, where removals were made. */
   onJoin (id: string): void {
-    this.#catchUp.onJoin(id)
-    this.#coordinator.joined(id)
+    this.catchUp.onJoin(id)
+    this.coordinator.joined(id)
     if (!this.#lost.delete(id) || !this.#isRunning) return
     this.#init.network.peer(id).reached()
     // a member without a lease has completed no removal without an owner, and may be frozen again already
     if (this.#init.lacksLease?.(id) === true) return
     if (!this.#init.onlyAsks(id)) void this.standing.suspendFor(() => this.#reunion.with(id))
-    else if (!this.#catchUp.isUpToDateWith(id)) void this.standing.suspendFor(() => within(this.#init.clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
+    else if (!this.catchUp.isUpToDateWith(id)) {
+      const { clock } = this.#init
+      void this.standing.suspendFor(() => within(clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
+    }
   }
 
   /**
@@ -298,20 +278,18 @@ export class Coherence {
     const wasInReach = this.#reachesKeeper
     let isOver = false
     const ended = Promise.withResolvers<never>()
-    const listenNoMore = onAbortOf(signal, () => { ended.reject(abortReason(signal)) })
     this.#underWay.add(ended.reject)
     if (this.#stoppedWith !== undefined) ended.reject(this.#stoppedWith)
     try {
       const done = this.#inGoodStanding(() => work(() => isOver || !this.#isRunning))
-      await Promise.race([done, ended.promise])
+      await untilAborted(signal, Promise.race([done, ended.promise]))
     } catch (err) {
       // even if the removal fails, this node forgets its own copies
-      this.#coordinator.drop(removal)
+      this.coordinator.drop(removal)
       throw err
     } finally {
       isOver = true
       this.#underWay.delete(ended.reject)
-      listenNoMore()
     }
     if (wasInReach && this.#reachesKeeper) return
     const cause = new Error('this process has weight 0, and so have all members that it reaches')

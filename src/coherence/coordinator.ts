@@ -90,8 +90,7 @@ export class Coordinator {
   remove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     // the remover asks again when the stream broke before it had its answer
     const underWay = this.#tickets.workOn(ticket)
-    if (underWay !== undefined) return underWay
-    return this.#once(ticket, this.#remove(ticket, removal, hop))
+    return underWay ?? this.#once(ticket, this.#remove(ticket, removal, hop))
   }
 
   set (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<number> {
@@ -182,8 +181,8 @@ export class Coordinator {
     const { ring, network, groups } = this.#init
     const answerer = (key: string): string | undefined => ring.owner(key, removal.group) === from ? ring.successor(key, removal.group) : ring.owner(key, removal.group)
     const owners = new Set(removal.kind === 'keys' ? removal.keys.map(key => answerer(key) ?? ring.self) : [ring.self])
-    const hasAnswered = (group: string): boolean => groups.get(group)?.hasAnswered === true
-    return owners.has(ring.self) && this.#groupsOf(removal).some(hasAnswered) ? new Set([...owners, ...network.holders().keys()]) : owners
+    const hasAnswered = this.#groupsOf(removal).some(group => groups.get(group)?.hasAnswered)
+    return owners.has(ring.self) && hasAnswered ? new Set([...owners, ...network.holders().keys()]) : owners
   }
 
   /** Returns a function that passes on a missed removal. If there are many, as after a join, most members know them already, so it first asks each member what it has heard. */
@@ -209,7 +208,8 @@ export class Coordinator {
     const part = this.#tickets.part(ticket)
     if (part === undefined) return false
     // if this member heard of the set late, it may have logged later removals before it
-    return part === 'missed' || this.#init.removals.hasSince(ticket, removal => this.#groupsOf(removal).includes(group) && concerns(removal, key, tags))
+    return part === 'missed' || this.#init.removals.hasSince(ticket, removal =>
+      this.#groupsOf(removal).includes(group) && concerns(removal, key, tags))
   }
 
   #once (ticket: Ticket, work: Promise<number>, as?: RemovalPart): Promise<number> {

@@ -139,11 +139,7 @@ export class RecentRemovals {
   note (removal: Removal, ticket: Ticket, now: number): void {
     if (removal.group === EVERY_GROUP) this.#groupAt.fill(now)
     else this.#groupAt[hash32(removal.group) % GROUP_CELLS] = now
-    switch (removal.kind) {
-      case 'all': this.#note(all(removal.group), ticket, now); break
-      case 'tag': this.#note(one('tag', removal.group, removal.tag), ticket, now); break
-      case 'keys': for (const key of removal.keys) this.#note(one('key', removal.group, key), ticket, now)
-    }
+    for (const name of namesOf(removal)) this.#note(numberOf(removal.kind, removal.group, name), ticket, now)
     this.#at.dropBefore(now - REMOVALS_KEPT_FOR)
   }
 
@@ -245,23 +241,16 @@ export class RecentRemovals {
 
 /** Returns the hashes under which removals of a value are noted: those of its group, its key and each tag. */
 function numbersOf (group: string, key: string, tags: readonly string[]): number[] {
-  const ofTags = tags.flatMap(tag => [one('tag', group, tag), one('tag', EVERY_GROUP, tag)])
-  return [all(group), one('key', group, key), ...ofTags]
+  const ofTags = tags.flatMap(tag => [numberOf('tag', group, tag), numberOf('tag', EVERY_GROUP, tag)])
+  return [numberOf('all', group, group), numberOf('keys', group, key), ...ofTags]
 }
 
-function all (group: string): number {
-  return numberOf(group, 0, 1)
-}
+const SEEDS = { all: 0, keys: 2, tag: 4 }
 
-/** Hashes a key or a tag. A key and a tag of the same name hash differently, and so does one name in two groups. */
-function one (kind: 'key' | 'tag', group: string, name: string): number {
-  const seed = kind === 'key' ? 2 : 4
-  return numberOf(name, hash32(group, seed), hash32(group, seed + 1))
-}
-
-/** Returns a hash of 53 bits. */
-function numberOf (text: string, seed: number, another: number): number {
-  return hash32(text, seed) * 2 ** 21 + (hash32(text, another) >>> 11)
+/** Returns a hash of 53 bits. A key and a tag of the same name hash differently, and so does one name in two groups. */
+function numberOf (kind: Removal['kind'], group: string, name: string): number {
+  const seed = SEEDS[kind]
+  return hash32(name, hash32(group, seed)) * 2 ** 21 + (hash32(name, hash32(group, seed + 1)) >>> 11)
 }
 
 /** Milliseconds that a ticket is kept: as long as a peer may report the removal from its log. Otherwise members would take it for new, and log it again and again. */

@@ -121,7 +121,9 @@ export class Remover {
   }
 
   /** Like {@link #persist}. @throws InvalidationIncompleteError naming the members that were not reached */
-  async #complete ({ group }: Removal, what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean): Promise<void> {
+  async #complete (
+    { group }: Removal, what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean
+  ): Promise<void> {
     const unreached = await this.#persist(what, attempt, isStopped)
     const members = [...unreached.keys()].map(id => this.#init.network.peer(id).peerId)
     if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members, cause: [...unreached.values()][0] })
@@ -135,11 +137,13 @@ export class Remover {
     const ticket = this.#newTicket()
     const removal: Removal = { kind: 'keys', group, keys: [key] }
     const unreached = await this.#persist([key], async () => this.#attempt([key], group, this.#ownerOf(key, group), async (owner, hop) => {
+      const { ring, coordinator } = this.#init
+      const [isHere, question] = [owner === ring.self, { ticket, replacement, hop }]
       if (wait === 'owner') {
-        await this.#storeAt(owner, ticket, replacement, hop)
-        return
+        return isHere ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, owner, question)
       }
-      await this.#tellTheRest(owner, await this.#setAt(owner, ticket, replacement, hop), ticket, removal)
+      const digest = await (isHere ? coordinator.set(ticket, replacement, hop) : this.#send(SET, owner, question))
+      return this.#tellTheRest(owner, digest, ticket, removal)
     }), isStopped)
     const [first] = unreached
     if (first?.[1] instanceof LargePacketsLostError) await this.#remove(removal, isStopped)
@@ -165,7 +169,8 @@ export class Remover {
   #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left> {
     const { group } = whole
     const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) => chunks(owned).map(chunk => ({ owner, chunk })))
-    return merge(batches.map(({ owner, chunk }) => this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner)))
+    return merge(batches.map(({ owner, chunk }) =>
+      this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner)))
   }
 
   #removeAtOwner (ticket: Ticket, removal: Removal & { kind: 'keys' }, owner = this.#ownerOf(removal.keys[0] as string, removal.group)): Promise<Left> {
@@ -177,17 +182,17 @@ export class Remover {
     })
   }
 
-  /** Returns an attempt to run `work` for members. It skips those that have no keys: they have left, or have no lease. */
+  /** Returns an attempt to run `work` for members. It skips those without keys: they have left, or have no lease. */
   #atEach ({ group }: Removal, work: AskMember): RemovalAttempt {
     const { ring, lacksLease } = this.#init
     const hasKeys = (id: string): boolean => id === ring.self || (ring.has(id) && lacksLease?.(id) !== true)
     return ids => merge(ids.filter(hasKeys).map(id => this.#attempt([id], group, id, work, 'needs no successor')))
   }
 
-  /**
-   * Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does the work instead.
-   */
-  async #attempt (what: readonly string[], group: string, owner: string, work: AskMember, successor?: 'needs no successor'): Promise<Left> {
+  /** Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does it. */
+  async #attempt (
+    what: readonly string[], group: string, owner: string, work: AskMember, successor?: 'needs no successor'
+  ): Promise<Left> {
     const { ring, network, log } = this.#init
     try {
       await work(owner, 'owner', what)
@@ -222,16 +227,6 @@ export class Remover {
     return id === ring.self ? coordinator.remove(ticket, removal, hop) : network.peer(id).call(removing(removal), { ticket, removal, hop }, { timeout: INVALIDATION_TIMEOUT })
   }
 
-  async #setAt (id: string, ticket: Ticket, replacement: Replacement, hop: Hop): Promise<number> {
-    const { ring, coordinator } = this.#init
-    return id === ring.self ? coordinator.set(ticket, replacement, hop) : this.#send(SET, id, { ticket, replacement, hop })
-  }
-
-  async #storeAt (id: string, ticket: Ticket, replacement: Replacement, hop: Hop): Promise<void> {
-    const { ring, coordinator } = this.#init
-    await (id === ring.self ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, id, { ticket, replacement, hop }))
-  }
-
   /** Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach, which forwards it to the owner like any misdirected set. */
   async #send<A> (message: Message<Setting, A>, id: string, question: Setting): Promise<A> {
     const { ring, network } = this.#init
@@ -264,7 +259,9 @@ export class Remover {
   }
 
   /** Repeats `attempt` for up to INVALIDATION_TIMEOUT. @returns the members that the last attempt did not reach */
-  async #persist (what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean): Promise<Map<string, unknown>> {
+  async #persist (
+    what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean
+  ): Promise<Map<string, unknown>> {
     const { clock } = this.#init
     const deadline = clock.now() + INVALIDATION_TIMEOUT
     for (let left = await attempt(what); ; left = await attempt(left.what)) {

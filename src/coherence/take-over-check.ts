@@ -5,6 +5,7 @@
 
 import { pause, within } from '../clock.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../constants.js'
+import { putLast } from '../limits.js'
 import { CATCH_UP } from '../wire/messages.js'
 import type { Clock } from '../clock.js'
 import type { Ticket } from '../wire/removal.js'
@@ -199,12 +200,7 @@ export class TakeOverCheck {
       return undefined
     }
     const heard = new Heard(askedAt, tickets)
-    this.#heard.delete(id)
-    this.#heard.set(id, heard)
-    for (const oldest of this.#heard.keys()) {
-      if (this.#heard.size <= MAX_REMEMBERED) break
-      this.#heard.delete(oldest)
-    }
+    putLast(this.#heard, id, heard, MAX_REMEMBERED)
     return heard
   }
 }

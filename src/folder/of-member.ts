@@ -25,7 +25,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     hasLooked: () => hasSearched() || view.others().length > 0,
     // a member that has ended meanwhile has told nothing: the next look reads what it left in the folder
     hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
-    holdSince: elapsed => { coherence.holdSince(elapsed) },
+    holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.owner(key, group) === init.self,
     mayTake: () => coherence.mayTakeOver(),

@@ -21,7 +21,7 @@ describe('where logs of removals are full', () => {
     await cluster.run(1_000)
     heal()
     await cluster.run(15_000)
-    expect(first.core.coherence.drops + second.core.coherence.drops, 'they cannot know that their own values are good').to.be.above(0)
+    expect(first.core.coherence.catchUp.drops + second.core.coherence.catchUp.drops, 'they cannot know that their own values are good').to.be.above(0)
     for (const old of [a, b, c]) await cluster.done(old.leave())
     const loads = (): number => first.group.stats().loads + second.group.stats().loads
     const before = loads()
