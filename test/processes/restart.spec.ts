@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { program } from '../support/program.js'
+import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import { endWorkers, startWorkers, WorkerProcess } from '../support/worker-process.js'
 import type { WorkerOptions } from '../support/worker-process.js'
@@ -98,7 +99,9 @@ describe('values in a folder, with real processes', function () {
     await second.call('start', { ...options, name: 'p1', weight: 0 })
     await Promise.all([first, second].map(worker => worker.call('ready', 2)))
     await first.stop()
-    await Promise.all(removed.map(key => second.call('remove', key)))
+    // the removals reach no owner, but the folder records them
+    const failures = await Promise.all(removed.map(key => rejection(second.call('remove', key))))
+    for (const { message } of failures) expect(message).to.include('InvalidationIncompleteError')
     await second.stop()
     const third = new WorkerProcess('p2')
     await third.call('start', { ...options, name: 'p2' })
