@@ -22,12 +22,17 @@ interface Watched {
 
 /** Two percent an hour would double a process in a day and a half; what fragmentation costs a young process is below that. */
 const MEMORY = { unit: 'MiB', share: 0.02, least: 0, isOfMembers: false } as const
+/**
+ * 1.4 MiB an hour. Up to half of that is expected, and bounded: a member remembers the last thousand peers that it has
+ * met, at some 5 KiB each, and V8 makes bytecode for each function that runs for the first time.
+ */
+const HEAP_SHARE = 0.05
 /** A handle more may be a request that is under way at the end. */
 const COUNT = { unit: '', pick: 'min', share: 0, least: 3, isOfMembers: true } as const
 
 export const WATCHED: readonly Watched[] = [
   { quantity: 'rss', name: 'resident set', pick: 'median', ...MEMORY },
-  { quantity: 'heap', name: 'heap retained, least', pick: 'min', ...MEMORY },
+  { quantity: 'heap', name: 'heap retained, least', pick: 'min', ...MEMORY, share: HEAP_SHARE },
   { quantity: 'external', name: 'external, least', pick: 'min', ...MEMORY },
   { quantity: 'handles', name: 'handles', ...COUNT },
   { quantity: 'timers', name: 'timers', ...COUNT },
