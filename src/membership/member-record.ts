@@ -38,7 +38,11 @@ export interface MemberRecord {
 
 /** The optional fields of a record, each with its limit in bytes. */
 const OWN_WORD = {
-  app: MAX_NAME_BYTES, groups: MAX_RECORD_BYTES, zone: MAX_NAME_BYTES, machine: MAX_NAME_BYTES, label: MAX_NAME_BYTES,
+  app: MAX_NAME_BYTES,
+  groups: MAX_RECORD_BYTES,
+  zone: MAX_NAME_BYTES,
+  machine: MAX_NAME_BYTES,
+  label: MAX_NAME_BYTES,
   lease: MAX_NAME_BYTES
 } as const
 type OwnWord = Pick<MemberRecord, keyof typeof OWN_WORD>

@@ -127,7 +127,7 @@ describe('members of the last release and of today', function () {
           // one that has left meanwhile answers no more
           if (value !== origin.get(key) && members.some(member => member.node === node)) failures.push(value)
         }
-        await new Promise(resolve => { setImmediate(resolve) })
+        await setImmediate()
       }
     })()
     for (const old of [...members]) {
