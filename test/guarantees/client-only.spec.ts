@@ -98,8 +98,7 @@ describe('a client-only member', () => {
         let version = 1
         const gate = Promise.withResolvers<void>()
         const load = async (): Promise<number> => { const read = version; await gate.promise; return read }
-        const options = { hot: false as const, load: method === 'get' ? load : undefined }
-        const { web, fn } = await cluster.group(unlessStore(options))
+        const { web, fn } = await cluster.group(unlessStore({ hot: false as const, load }))
         const read = (): Promise<number> => method === 'get' ? fn.get('k') : fn.getOrSet('k', load)
         const before = read()
         await sleep()
