@@ -87,7 +87,7 @@ export const INVALIDATION_TIMEOUT = 30_000
 export const MISSED_MARGIN = 2 * LEASE
 /** How long two members avoid large messages after they have replaced a silent connection; see peer/passage.ts. */
 export const BRIEF_FALLBACK = 2_250
-/** The largest value that is still sent to a peer when large packets are lost. IPv6 requires every network to carry 1,280 bytes. */
+/** The largest value that is still sent when large packets are lost. Every IPv6 network carries 1,280 bytes. */
 export const MAX_SMALL_BYTES = 1_000
 /** A member that is asked what was missed has to answer within this time. */
 export const CATCH_UP_TIMEOUT = 3_000

@@ -34,8 +34,9 @@ export class NetworkWarnings {
 
   /** A peer speaks protocol 1.0 or 1.1. Only the first such peer is named. */
   outdated (name: string): void {
-    this.#once('GROUPCACHE_MEMBER_TOO_OLD', '', `${this.#self} refuses ${name}, whose release of groupcache is too old: ` +
-      'upgrade all members to commit 34048f29 (version 0.1.0) first, and then to this version')
+    const message = `${this.#self} refuses ${name}, whose release of groupcache is too old: ` +
+      'upgrade all members to commit 34048f29 (version 0.1.0) first, and then to this version'
+    this.#once('GROUPCACHE_MEMBER_TOO_OLD', '', message)
   }
 
   /** An address leads to any of several members. */

@@ -46,7 +46,7 @@ export class Connector {
     this.#isRunning = false
   }
 
-  /** Dials until the member is connected, whichever side dials, or is given up. @param pause - default: RETRY_UNREACHED */
+  /** Dials until the member is connected, by either side, or is given up. @param pause - default: RETRY_UNREACHED */
   async #keepDialling (id: string, members: Set<string>, pause?: number): Promise<void> {
     const { transport, timers, random, onDead, onUnreachable } = this.#init
     if (members.has(id)) return

@@ -9,7 +9,7 @@ import type { Clock } from '../clock.js'
 const MAX_DIALS = 4
 /** Milliseconds after which a process that has time begins the next dial: silent peers must not hold up others. */
 const PAUSE = 5
-/** A process that lacks time waits for so many pauses, which is more rounds of the event loop than a handshake takes. */
+/** A process that lacks time waits for so many pauses: more rounds of the event loop than a handshake takes. */
 const MAX_PAUSES = 20
 /**
  * Once a pause takes more than `after` ms, the process counts as lacking time for the next `for` ms: busy rounds

@@ -1,7 +1,7 @@
-// Divides this node's time among the streams of requests, so that a peer that asks for much does not hold up the others.
+// Divides this node's time among the streams of requests, so that a busy peer does not hold up the others.
 //
-// What arrives is answered at once, up to FRAMES_PER_TURN. A stream that has brought more waits with the rest. One of the
-// waiting streams has a turn in each round of the event loop, so many busy peers hold up the others no longer than one.
+// What arrives is answered at once, up to FRAMES_PER_TURN. A stream that has brought more waits with the rest. One
+// waiting stream has a turn in each round of the event loop, so many busy peers hold up the others no longer than one.
 
 import { nextRound, rightAfter } from '../clock.js'
 import { listenShortly } from '../libp2p/short-cut.js'
@@ -9,7 +9,7 @@ import { FrameReader } from '../wire/frame-reader.js'
 import type { Room } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
 
-/** Each key of a GET counts as a frame. So many take under a millisecond from memory, and some ten if all begin a load. */
+/** Each key of a GET counts as a frame. More would make rounds long when all of them begin a load. */
 export const FRAMES_PER_TURN = 256
 
 /** Works on a stream's waiting requests, in its turn. @returns whether something is left */

@@ -1,8 +1,9 @@
-// Replaces a connection on which nothing arrives, although the member is well: a firewall has forgotten it, or the network
-// loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
+// Replaces a connection on which nothing arrives, although the member is well: a firewall has forgotten it, or the
+// network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
-// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If that succeeds and the member
-//    is still silent, the old connections end. If it fails but others hear the member, they end too, and requests are relayed.
+// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If that succeeds and the
+//    member is still silent, the old connections end. If it fails but others hear the member, they end too, and
+//    requests are relayed.
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
@@ -18,7 +19,7 @@ import type { Connection, Logger, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
 export interface PassageInit {
-  /** On this protocol a member echoes each message. One of four bytes holds the milliseconds for which it must fall back. */
+  /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
   registrar: Pick<Registrar, 'handle' | 'unhandle'>

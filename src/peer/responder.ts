@@ -289,7 +289,8 @@ export class ServedGets {
   close (reason: Error): void {
     this.#isClosed = true
     const callers = [...this.#callers.values()]
-    if (callers.length > 0) this.#init.clock.setTimeout(() => { for (const caller of callers) caller.abort(reason) }, ORPHANED_FOR)
+    const abort = (): void => { for (const caller of callers) caller.abort(reason) }
+    if (callers.length > 0) this.#init.clock.setTimeout(abort, ORPHANED_FOR)
     this.#callers.clear()
   }
 

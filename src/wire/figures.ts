@@ -1,5 +1,5 @@
 // The figures that members report to a member whose page somebody looks at. Counts are sums since the start of the process, so that it does not matter how
-// many ask, or how often; times are milliseconds. They travel as MessagePack, and readers ignore fields that they do not know.
+// many ask, or how often; times are milliseconds. They travel as MessagePack; readers ignore unknown fields.
 
 import { messagePack } from '../codec/message-pack.js'
 import { ProtocolViolationError } from '../errors.js'
@@ -161,7 +161,10 @@ export function readFigures (fields: FieldReader): Figures | OldFigures {
   throw new ProtocolViolationError('figures that cannot be read')
 }
 
-/** Version 0.1 writes its version, runtime, numbers and waits; then for each group its name, numbers, slowest loads and last failure. */
+/**
+ * Version 0.1 writes its version, runtime, numbers and waits; then for each group its name, numbers, slowest loads and
+ * last failure.
+ */
 function readOld (fields: FieldReader): OldFigures {
   const skipList = (skipKey?: () => unknown): void => {
     for (let left = fields.u8(); left > 0; left--) {
@@ -194,7 +197,8 @@ const list = (check: Validator): Validator => value => Array.isArray(value) && v
 function object (numbers: readonly string[], others: Record<string, Validator> = {}): Validator {
   return value => {
     const fields = value as Record<string, unknown>
-    return numbers.every(name => number(fields[name])) && Object.entries(others).every(([name, check]) => check(fields[name]))
+    return numbers.every(name => number(fields[name])) &&
+      Object.entries(others).every(([name, check]) => check(fields[name]))
   }
 }
 

@@ -432,7 +432,7 @@ export class FieldWriter {
   }
 }
 
-/** The versions of the request protocol, the newest first. The opener of a stream offers all, and the peer picks one. */
+/** The versions of the request protocol, the newest first. A stream's opener offers all, and the peer picks one. */
 const VERSIONS = ['1.3.0', '1.2.0'] as const
 
 /** The most tags of a value on a stream. A relayed stream has version 1.2, because its other end may be that old. */
