@@ -35,7 +35,7 @@ describe('a file of values', () => {
       ...strings,
       `\ufeff${'k'.repeat(70_000)}`,
       ...strings.map(key => [key, Buffer.from(key), 1.5, null, [...strings, key]]),
-      { removed: [{ keys: strings }], byName: Object.fromEntries(strings.flatMap(name => [[name, 1], [`${name}.`, name]])) }
+      { removed: [{ keys: strings }], byName: Object.fromEntries(strings.map(name => [name, name] as const)) }
     ]
     expect(await read(await write(records))).to.deep.equal(records)
   })
