@@ -90,20 +90,20 @@ describe('installed into an empty folder', function () {
     await works()
   })
 
-  it('from a tarball, by pnpm, which fails where a dependency has an install script', async () => {
+  it('[long] from a tarball, by pnpm, which fails where a dependency has an install script', async () => {
     await pack()
     await quietly('npx', '--yes', 'pnpm@12', 'add', TARBALL, '--store-dir', join(folder, 'store'))
     await works()
   })
 
-  it('from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
+  it('[long] from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
     await pack()
     const registry = (await start('npm', ['config', 'get', 'registry'])).stdout.trim()
     await start('npx', ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')], { cwd: folder, env })
     await works()
   })
 
-  it('as a service of the newest libp2p', async () => {
+  it('[long] as a service of the newest libp2p', async () => {
     await pack()
     const own = ['libp2p@3', '@libp2p/gossipsub', '@libp2p/identify', '@libp2p/tcp', '@libp2p/yamux']
     await start('npm', ['install', '--no-audit', '--no-fund', TARBALL, ...own], { cwd: folder })
@@ -114,7 +114,7 @@ describe('installed into an empty folder', function () {
     expect(stderr).to.not.include('GROUPCACHE_DEPENDENCY_CHANGED')
   })
 
-  it('from a git address', async function () {
+  it('[long] from a git address', async function () {
     if (!existsSync(join(ROOT, '.git'))) leaveOut(this, 'there is no git history here')
     const { stdout } = await start('git', ['rev-parse', 'HEAD'], { cwd: ROOT })
     await npm('install', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`)

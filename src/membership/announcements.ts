@@ -111,7 +111,7 @@ export class Acquaintance {
 }
 
 /** Milliseconds between two refutations; the next one answers all that was said meanwhile. Far less than any suspicion lasts. */
-export const REFUTATION_PAUSE = 250
+const REFUTATION_PAUSE = 250
 
 export interface RefutationsInit {
   timers: Timers

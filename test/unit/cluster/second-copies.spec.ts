@@ -57,14 +57,13 @@ class Successor {
     const coherence = {
       standing: { until: Infinity, suspendFor: (work: () => Promise<void>) => work() },
       takeOverCheck: new TakeOverCheck({ network, recent: this.#recent, clock, log: fakeLog() }),
-      onTakeOver: () => {},
-      knows: (ticket: Ticket) => this.#known.has(ticket),
+      catchUp: { onTakeOver: () => {}, get drops () { return drops() } },
+      coordinator: { knows: (ticket: Ticket) => this.#known.has(ticket) },
       hearFrom: async (id: string, elapsed: number) => {
         this.asked.push([id, elapsed])
         await this.busy
         return this.doTell
-      },
-      get drops () { return drops() }
+      }
     }
     const group = {
       memory: { secondItems: 1 },
