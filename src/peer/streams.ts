@@ -2,6 +2,8 @@
 // more has come than it may hold, the stream is not read until it has caught up. (libp2p's own reader of messages holds whatever comes.)
 
 import * as lp from 'it-length-prefixed'
+import { pipe } from 'it-pipe'
+import { concat } from 'uint8arrays/concat'
 import { ConnectionLostError } from '../errors.js'
 import { BackPressure } from './fair-turns.js'
 import type { Stream } from '@libp2p/interface'
@@ -16,7 +18,7 @@ export interface MessagesInit {
 
 /** Ends when the peer has closed its end. Throws when the stream is lost, or a message is too long. */
 export function messagesOf (stream: Stream, { maxDataLength, maxWaiting }: MessagesInit): AsyncGenerator<Uint8ArrayList> {
-  return lp.decode(chunksOf(stream, maxWaiting), { maxDataLength })
+  return pipe(chunksOf(stream, maxWaiting), chunks => lp.decode(chunks, { maxDataLength }))
 }
 
 /** Starts listening at once, not at the first `next()`. */
@@ -60,7 +62,7 @@ function chunksOf (stream: Stream, maxWaiting: number): AsyncGenerator<Uint8Arra
 
 /** Sends messages in one write, and resolves when more may be sent. Rejects when the stream is lost. */
 export async function sendMessages (stream: Stream, messages: readonly Uint8Array[]): Promise<void> {
-  if (stream.send(Buffer.concat([...lp.encode(messages)]))) return
+  if (stream.send(concat([...lp.encode(messages)]))) return
   const drained = Promise.withResolvers<void>()
   const onClose = (): void => { drained.reject(new ConnectionLostError('the peer closed the stream')) }
   stream.addEventListener('drain', () => { drained.resolve() }, { once: true })
