@@ -1,9 +1,9 @@
 // Replaces a connection on which nothing arrives, although the member is well: a firewall has forgotten it, or the
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
-// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If that succeeds and the
-//    member is still silent, the old connections end. If it fails but others hear the member, they end too, and
-//    requests are relayed.
+// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If the member answers on
+//    that but not on the old connections, those end. If it cannot be opened but others hear the member, they end too,
+//    and requests are relayed.
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
@@ -87,8 +87,10 @@ export class Passage {
       if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) end(old)
       throw err
     })
+    // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
+    const isEchoed = await this.#echo(fresh, new Uint8Array(1)).then(() => true, () => false)
     await pause(clock, GRACE)
-    if (!peer.isSilent) {
+    if (!isEchoed || !peer.isSilent) {
       if (dialler.connectionsTo(peer.peerId).length > 1) end([fresh])
       return undefined
     }

@@ -18,7 +18,7 @@ interface Situation {
   connects?: boolean
   losesLarge?: boolean
   hearsay?: Hearsay
-  /** The peer answers on its old connection by the time that it has on a new one. */
+  /** The peer answers on its old connection only when it answers on a new one, which is after the handshake. */
   wasBusy?: boolean
 }
 
@@ -29,12 +29,14 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
   let connections: Array<Connection & { name: string }> = []
   let handler: StreamHandler | undefined
   let made = 0
+  let isSilent = true
   const clock = new FakeClock()
   const connect = (name: string): Connection & { name: string } => {
     const connection = {
       name,
       remotePeer: FAR,
       newStream: async () => {
+        isSilent = !wasBusy
         const ends = FakeStream.pair()
         for (const [i, end] of ends.entries()) {
           const send = end.send.bind(end)
@@ -51,7 +53,7 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
     connections.push(connection)
     return connection
   }
-  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, isSilent: !wasBusy, avoidLarge: (ms: number) => { avoids[at].push(ms) } }) as unknown as Peer
+  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, get isSilent () { return isSilent }, avoidLarge: (ms: number) => { avoids[at].push(ms) } }) as unknown as Peer
   const passageOf = (at: 'near' | 'far', other: PeerId): Passage => new Passage({
     protocol: '/passage/1.2.0',
     dialler: {
