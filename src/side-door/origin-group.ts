@@ -15,7 +15,7 @@ import { isEndToEnd, selectionOf, textOf, valueOf } from './headers.js'
 import { PERSONAL, examine, fits, isPersonal, mayStandIn, validators } from './freshness.js'
 import { OriginUrls, Spool, readWhole } from './origin.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../constants.js'
-import { LoadError, messageOf } from '../errors.js'
+import { InvalidationIncompleteError, LoadError, messageOf } from '../errors.js'
 import { firstOf } from '../flight/abort-signal.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Envelope } from './envelope.js'
@@ -144,7 +144,11 @@ export class OriginGroup {
   /** Passes a request such as POST to the origin. Before this resolves, the keys that the request changed are removed from the cache (RFC 9111 §4.4). */
   async send (key: string, wanted: Wanted & { body: Uint8Array }): Promise<ClientAnswer> {
     const answer: ClientAnswer = { ...await this.#pass(key, wanted), found: 'method' }
-    if (wanted.method !== 'OPTIONS' && answer.status < 400) await this.#group?.removeMany([key, ...this.#keysNamedBy(answer, key)])
+    if (wanted.method === 'OPTIONS' || answer.status >= 400) return answer
+    await this.#group?.removeMany([key, ...this.#keysNamedBy(answer, key)]).catch((err: unknown) => {
+      // while no store is in reach, an error would make every client repeat a request that has succeeded
+      if (!(err instanceof InvalidationIncompleteError) || err.members.length > 0) throw err
+    })
     return answer
   }
 

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { deflateSync, gzipSync } from 'node:zlib'
 import { stopClusters, testNodes } from '../support/clusters.js'
+import { startNode, stopNodes } from '../support/nodes.js'
 import { HttpOrigin, closeDoors, openAt, openDoors } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import type { OpenDoor } from '../support/side-doors.js'
@@ -13,7 +14,7 @@ import type { IncomingMessage } from 'node:http'
 describe('a side door in front of an origin', () => {
   afterEach(async () => {
     await closeDoors()
-    await stopClusters()
+    await Promise.all([stopClusters(), stopNodes()])
   })
 
   /** The n-th answer of the origin says so, until it is told to fail. */
@@ -193,6 +194,19 @@ describe('a side door in front of an origin', () => {
     expect(await pages('other')).to.deep.equal(['en 1', 'fr 1', 'de 1'])
     const { marks } = await (await fetch(`${doors[0]?.url}/v1/day`)).json() as { marks: Array<{ kind: string }> }
     expect(marks.filter(({ kind }) => kind === 'tag'), 'tags that the page shows as removed').to.deep.equal([])
+  })
+
+  it('returns the origin\'s answer to a POST while it has weight 0 and reaches no store', async () => {
+    const origin = await HttpOrigin.start((request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=60' }).end(`${request.method} ${origin.asked.length}`)
+    })
+    const cache = await startNode({ weight: 0, listen: [] })
+    const door = await openAt(cache, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const answers: string[] = []
+    for (const method of ['GET', 'GET', 'POST', 'GET']) {
+      answers.push(await (await fetch(`${door.url}/v1/pages/k`, { method })).text())
+    }
+    expect(answers).to.deep.equal(['GET 1', 'GET 1', 'POST 2', 'GET 3'])
   })
 
   it('tells the origin the length of a body, whatever the method', async () => {
