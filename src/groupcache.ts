@@ -163,8 +163,10 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       mayJoin,
       onMember: (kind, member) => {
         this.#metrics?.event(kind)
-        this.#kept?.onMember(member.peerId.toString(), kind, member.weight)
-        const before = this.#figures.events.note(kind, { ...member, id: member.peerId.toString() })
+        const id = member.peerId.toString()
+        // in version 0.1 a removal resolves without any store, so weight 0 does not make such a member harmless
+        this.#kept?.onMember(id, kind, this.#cluster.isOld(id) ? undefined : member.weight)
+        const before = this.#figures.events.note(kind, { ...member, id })
         // a member that is stopping does not log the others, which often stop with it
         if (!this.#isLeaving) log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })

@@ -317,6 +317,11 @@ export class Cluster {
     return this.view.get(peer.toString()) !== undefined && this.#dialler.isConnected(peer)
   }
 
+  /** Whether a member may run version 0.1. */
+  isOld (id: string): boolean {
+    return this.#members.all().some(record => record.id === id && record.lease === undefined)
+  }
+
   get #members (): Membership | ManualMembers {
     return (this.#gossip ?? this.#manual) as Membership | ManualMembers
   }

@@ -236,6 +236,30 @@ describe('members of the last release and of today', function () {
     })
   })
 
+  it('keep no values in a folder after meeting an old script, whose removals need no store [long]', async () => {
+    const folder = await mkdtemp(`${tmpdir()}/groupcache-script-`)
+    try {
+      const first = await startNode({ cluster, folder })
+      await first.group<string>('g').set('k', 'old')
+      const options = { cluster, weight: 0, listen: [], discovery: [bootstrap([addressOf(first)])] }
+      const script = await create.released(options)
+      for (const node of [first, script]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+      await script.stop()
+      await until(() => first.members.length === 1)
+      await first.stop()
+      {
+        await using again = await create.released({ ...options, discovery: [] })
+        await again.group('g').remove('k')
+      }
+      await using next = await create.new({ cluster, folder, discovery: [], listen: [] })
+      const group = next.group<string>('g')
+      await next.ready({ members: 1 })
+      expect(await group.get('k')).to.equal(undefined)
+    } finally {
+      await rm(folder, { recursive: true })
+    }
+  })
+
   it('find values and removals of a group that a third member lacks', async () => {
     const old = await join('released', 'a')
     const worker = await startNode({ cluster, name: 'worker', discovery: [bootstrap(old.node.multiaddrs.map(String))] })
