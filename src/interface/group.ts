@@ -372,8 +372,9 @@ export interface Located {
 
 export interface GroupStats {
   /**
-   * Gets of valid keys on a started node, those of `getMany` included, each different key once:
+   * Gets of valid keys on a started node, those of `getMany` included:
    * mainHits + hotHits + joined + flights of this node's own callers.
+   * A key that a batch repeats counts each time, but only once with `clone: false`.
    * A getOrSet or claim that waits for another caller's value is counted by what it found before it waited.
    */
   gets: number
