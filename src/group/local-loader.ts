@@ -45,6 +45,8 @@ export interface LocalLoaderInit<V> {
   isOwner: (key: string) => boolean
   /** How many rounds of the event loop it takes until each member with waiting requests has had a turn; undefined = there are no other members. */
   waiting: () => number | undefined
+  /** Whether this member has a value for the key, however old. */
+  isKnown: (key: string) => boolean
   /** Returns the old value of a key, if there is one. */
   previous: (key: string) => LoadContext<V>['previous']
   /** How often this member was asked for values. */
@@ -71,8 +73,6 @@ interface Gathering<V> {
   readonly callers: Cancellation
   /** The group's `loadMany` when the first key came. It is called if the group has none by then. */
   readonly loadMany: LoadMany<V>
-  /** How many more probes may fail. Shared by the whole group until a call for these keys has succeeded. */
-  probes: { left: number }
 }
 
 type LoadMany<V> = NonNullable<GroupSettings<V>['loadMany']>
@@ -81,12 +81,8 @@ export type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 type Previous<V> = () => LoadContext<V>['previous']
 type LoaderSource = GroupSettings<unknown>['source']
 
-/**
- * When `loadMany` throws, single keys are tried as probes, to tell a bad key from a source that is down. So many may
- * fail in a row: at first, and after a call of the same batch has succeeded.
- */
-const FIRST_PROBES = 5
-const LATER_PROBES = 32
+/** After `loadMany` throws, single keys probe whether the source is down. So many probes may fail in a row. */
+const MAX_PROBES = 5
 /** Once those are used up, a source that stays down gets one probe for this many keys. */
 const KEYS_PER_PROBE = 50
 
@@ -102,7 +98,9 @@ export class LocalLoader<V> {
   /** The gathering that still accepts keys, because its call has not begun. */
   #gathering: Gathering<V> | undefined
   #gatherings = 0
-  readonly #probes = { left: FIRST_PROBES }
+  #probesLeft = MAX_PROBES
+  /** A key of the latest call that returned. Unlike the key of a probe, it is known not to be a bad key. */
+  #goodKey: string | undefined
   /** The running requests to former owners. */
   readonly #expected = new Set<Promise<unknown>>()
 
@@ -197,15 +195,14 @@ export class LocalLoader<V> {
   }
 
   #startGathering (key: string, loadMany: LoadMany<V>): Gathering<V> {
-    const probes = this.#probes
-    const gathering: Gathering<V> = { wanted: new Map(), callers: new Cancellation(), loadMany, probes }
+    const gathering: Gathering<V> = { wanted: new Map(), callers: new Cancellation(), loadMany }
     this.#gathering = gathering
     const call = outsideButTraced((callers: Abortable) => {
       const { group, clock, settings } = this.#init
       const keys = [...gathering.wanted.keys()]
       const deadline = clock.now() + settings.loadTimeout
       this.#close(gathering)
-      probes.left = Math.min(FIRST_PROBES, probes.left + keys.length / KEYS_PER_PROBE)
+      this.#probesLeft = Math.min(MAX_PROBES, this.#probesLeft + keys.length / KEYS_PER_PROBE)
       return this.#traced(() => this.#loadOrSplit(gathering, keys, deadline), { group, key, keys })(callers)
     })
     this.#gathered(gathering).then(() => gathering.wanted.size === 0 ? undefined : this.#calls.run(`${++this.#gatherings}`, gathering.callers, call)).catch((err: unknown) => {
@@ -260,22 +257,27 @@ export class LocalLoader<V> {
     const rest = keys.filter(key => gathering.wanted.has(key))
     if (rest.length === 0) return false
     const failure = await this.#callMany(gathering, rest)
-    if (failure === undefined) {
-      this.#probes.left = FIRST_PROBES
-      gathering.probes = { left: LATER_PROBES }
-      return true
-    }
+    if (failure === undefined) return true
     const mayRetry = (): boolean => keys.length > 1 && rest.length > 0 && failure.isThrown && clock.now() < deadline
     const retry = (from: number, count: number): Promise<boolean> =>
       this.#loadOrSplit(gathering, rest.splice(from, count), deadline)
     let isUp = false
-    while (!isUp && gathering.probes.left > 0 && mayRetry()) {
+    while (!isUp && mayRetry() && (this.#probesLeft > 0 || await this.#loadsGoodKey(gathering))) {
       isUp = await retry(Math.floor(random() * rest.length), 1)
-      if (!isUp) gathering.probes.left--
+      if (!isUp) this.#probesLeft--
     }
     for (const count of [Math.ceil(rest.length / 2), Infinity]) if (isUp && mayRetry()) await retry(0, count)
     for (const key of rest) gathering.wanted.get(key)?.fail(new LoadError({ group, key, cause: failure.cause }))
     return false
+  }
+
+  /** Tells a run of bad keys from a source that is down. A key that fails here is not used again. */
+  async #loadsGoodKey (gathering: Gathering<V>): Promise<boolean> {
+    const key = this.#goodKey
+    if (key === undefined || gathering.wanted.size === 0) return false
+    const failure = await this.#callMany(gathering, [key])
+    if (failure?.isThrown === true && this.#goodKey === key) this.#goodKey = undefined
+    return failure === undefined
   }
 
   /** Calls `loadMany` once, and settles the keys. @returns why the call failed as a whole, if it did */
@@ -302,6 +304,8 @@ export class LocalLoader<V> {
       ended(cause ?? new Error(String(cause)))
       return { cause, isThrown: !hasReturned && run.abortedWith === undefined }
     }
+    this.#probesLeft = MAX_PROBES
+    this.#goodKey = keys[0]
     let failure: unknown
     let brought = 0
     for (const [i, key] of keys.entries()) {
@@ -337,7 +341,7 @@ export class LocalLoader<V> {
 
   /** Counts a run. @returns a function to call when the run ends, with its failure, if any, and the number of values that it brought nevertheless */
   #begin (keys: readonly string[], run: LoadRun): (failure?: unknown, brought?: number) => void {
-    const { clock, observer, isOwner } = this.#init
+    const { clock, observer, isOwner, isKnown } = this.#init
     const key = keys[0] as string
     this.counts.loads++
     const begin = run.begin = clock.now()
@@ -347,7 +351,7 @@ export class LocalLoader<V> {
       const outcome = failure === undefined ? 'ok' : outcomeOf(run)
       if (failure !== undefined) this.counts.loadErrors++
       if (outcome === 'error' || outcome === 'timeout') this.times.failed(messageOf((failure as Error).cause ?? failure), now)
-      this.times.add(key, now - begin, now, outcome === 'ok' || brought > 0 ? 'ok' : outcome === 'left' ? 'left' : 'failed')
+      this.times.add(key, now - begin, now, brought > 0 ? 'ok' : outcome, !keys.some(isKnown))
       observer?.loadEnded(isOwner(key), outcome, now - begin)
     }
   }

@@ -5,6 +5,8 @@
 /** The rate is measured over spans of SPAN milliseconds, and never over less than LEAST_SPAN. */
 const SPAN = 10_000
 const LEAST_SPAN = 5_000
+/** New keys that have been loading for this many milliseconds are steady traffic, not a warm-up. */
+const STEADY = 1_000
 /** A load is overdue when it has taken this many times as long as a typical load. */
 const PATIENCE = 3
 /** Milliseconds for which no load is overdue, however quick most are. */
@@ -31,6 +33,8 @@ export class Outage {
   #count = 0
   #since: number | undefined
   #before = { count: 0, ms: 0 }
+  /** The latest period in which new keys loaded, with no gap longer than SPAN. */
+  readonly #newKeys = { from: -Infinity, to: -Infinity }
   /** Milliseconds that a load takes. */
   #typical = 0
   /** Since this time, loads have been running or failing, and none has brought a value. */
@@ -74,8 +78,10 @@ export class Outage {
     if (this.#waitingSince === undefined) this.#wait(now)
   }
 
-  succeeded (ms: number, now: number): void {
+  succeeded (ms: number, now: number, isNew: boolean): void {
     this.running--
+    if (isNew && now - this.#newKeys.to > SPAN) this.#newKeys.from = now
+    if (isNew) this.#newKeys.to = now
     this.#typical += (ms - this.#typical) * (this.#count + this.#before.count === 0 ? 1 : NEWS)
     this.#since ??= now
     this.#count++
@@ -99,6 +105,15 @@ export class Outage {
     if (this.#failed.size < MAX_KEYS) this.#failed.add(key)
     // remember this: later the source is tried only now and then, so failures become few of the gets
     this.#isWide ||= this.#failures >= CLEAR && this.#areMany()
+  }
+
+  /** A key that has never loaded may not exist. Its failure counts only if it interrupts a steady flow of new keys. */
+  failedNew (key: string, now: number): void {
+    const { from, to } = this.#newKeys
+    if (to - from >= STEADY && (this.#waitingSince ?? now) - to <= SPAN) return this.failed(key)
+    // the source has answered, so it does not hang
+    if (this.#failed.size === 0) this.resumed(now)
+    this.left(now)
   }
 
   /** A load has ended because nobody wanted its value any more. */

@@ -4,6 +4,7 @@
 import { SLOW_GET, Waits } from '../flight/flights.js'
 import { DroppedValues } from './dropped-values.js'
 import { Outage } from './outage.js'
+import type { LoadOutcome } from '../tracing.js'
 
 /** The countdown's start while nobody watches: so large that hardly any get calls `look`. */
 const RESTING = 1_000_000_000
@@ -153,12 +154,13 @@ export class LoadTimes {
     this.outage.begun(now)
   }
 
-  /** @param outcome - 'left' = nobody waited any more */
-  add (key: string, ms: number, now: number, outcome: 'ok' | 'failed' | 'left' = 'ok'): void {
+  /** @param isNew - this member has no earlier value for the key */
+  add (key: string, ms: number, now: number, outcome: LoadOutcome = 'ok', isNew = false): void {
     this.total += ms
     this.ended++
-    if (outcome === 'ok') this.outage.succeeded(ms, now)
-    else if (outcome === 'failed' || ms >= SLOW_GET) this.outage.failed(key, outcome === 'failed')
+    if (outcome === 'ok') this.outage.succeeded(ms, now, isNew)
+    else if (outcome === 'error' && isNew) this.outage.failedNew(key, now)
+    else if (outcome !== 'left' || ms >= SLOW_GET) this.outage.failed(key, outcome !== 'left')
     else this.outage.left(now)
     const least = this.#slow[MAX_SLOW - 1]
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return

@@ -182,6 +182,24 @@ describe('the log', () => {
     expect(lines.at(-1)).to.match(/is well again/)
   })
 
+  it('reports an outage when only keys that have loaded before are asked for', async () => {
+    const { database, group, lines } = await start({ ttl: 1_000 })
+    const nextKey = randomOf(keysOf(200))
+    await traffic([group], nextKey, 11_000, 100)
+    database.state = 'down'
+    await traffic([group], nextKey, 10_000, 100)
+    expect(lines.join()).to.match(/fails for every key: the database is down/)
+  })
+
+  it('does not take requests for unknown ids for an outage, even right after a warm-up', async () => {
+    const { group, lines } = await start()
+    await sleep(11_000)
+    await group.getMany(keysOf(400))
+    let nth = 0
+    await traffic([group], () => `missing ${nth++}`, 10_000, 200)
+    expect(lines.join()).to.match(/fails for [\d.]+ % of the gets: no row/)
+  })
+
   it('reports loads that do not end', async () => {
     const { database, lines, run } = await start()
     database.state = 'hanging'

@@ -105,6 +105,7 @@ describe('a call of loadMany', () => {
   const batches: Record<string, string[]> = {
     'one of two': ['abc', '100'],
     'twenty odd keys in a row': [...idsOf(40), ...idsOf(20).map(id => `x${id}`), ...idsOf(40, 200)],
+    'a hundred odd keys, and then the others': [...idsOf(100).map(id => `x${id}`), ...idsOf(300)],
     'every fourth key': idsOf(100).map((id, i) => i % 4 === 0 ? `x${id}` : id)
   }
   for (const [what, keys] of Object.entries(batches)) {
@@ -113,6 +114,24 @@ describe('a call of loadMany', () => {
       expect(await visit([a], keys)).to.deep.equal(keys.map(outcomeOf))
     })
   }
+
+  it('that throws fails no good key among a majority of odd ones, once a call has succeeded', async () => {
+    const { a } = await (await sharedCluster('a')).group({ loadMany: new Database().loadMany })
+    await a.get('1')
+    const keys = [...idsOf(200).map(id => `x${id}`), ...idsOf(3)]
+    expect(await visit([a], keys)).to.deep.equal(keys.map(outcomeOf))
+  })
+
+  it('that throws fails no good key after many calls for odd keys alone, even if calls overlap', async () => {
+    const database = new Database()
+    const { a } = await (await sharedCluster('a')).group<string>({
+      loadMany: async ids => { await sleep(5); return database.loadMany(ids) }
+    })
+    await a.get('1')
+    const batches = idsOf(50).map((id, i) => i % 10 === 9 ? [`x${id}`, id] : [`x${id}`, `y${id}`])
+    const outcomes = await Promise.all(batches.map(async (keys, i) => { await sleep(2 * i); return visit([a], keys) }))
+    expect(outcomes.flat()).to.deep.equal(batches.flat().map(outcomeOf))
+  })
 
   it('that throws for one key of 1,000 is followed by few others, one at a time', async () => {
     const database = new Database()
@@ -132,8 +151,10 @@ describe('a call of loadMany', () => {
   })
 
   it('is split so rarely while the source is down that it gets at most a tenth of the queries', async () => {
-    const database = Object.assign(new Database(), { isDown: true })
+    const database = new Database()
     const { a } = await (await sharedCluster('a')).group({ loadMany: database.loadMany })
+    await a.get('998')
+    database.isDown = true
     for (let round = 0; round < 10; round++) {
       expect(new Set(await visit([a], idsOf(40, 40 * round)))).to.deep.equal(new Set(['the database is down']))
     }
