@@ -269,7 +269,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   #begin<V> (name: string, settings: GroupSettings<V>): CacheGroup<V> {
-    const peers = this.#cluster.peers.of(name)
+    const peers = this.#cluster.core.peersOf(name)
     const group = new CacheGroup<V>({ cluster: this.cluster, name, settings, peers, clock: systemClock, random: Math.random, log: this.#log, observer: this.#metrics, memory: this.#memory, onOld: this.#tellOf(name), ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: this.#figures.usage }) })
     group.isOnlyNamed = this.#onlyNamed.has(name)
     this.#groups.set(name, group as CacheGroup<unknown>)
@@ -347,16 +347,16 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       group.makesValues = true
       this.#cluster.tellGroups()
     }
-    return new GroupHandle<V>({ group, peers: this.#cluster.peers.of(group.name), clock: systemClock, random: Math.random, onClose, onMake })
+    return new GroupHandle<V>({ group, peers: this.#cluster.core.peersOf(group.name), clock: systemClock, random: Math.random, onClose, onMake })
   }
 
   async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
     const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
     checkOptions(options, ['signal'])
-    const { peers } = this.#cluster
-    if (!peers.isOpen) throw new NotStartedError('the node is not started, or was stopped')
+    const { view, coherence } = this.#cluster.core
+    if (!view.isOpen) throw new NotStartedError('the node is not started, or was stopped')
     this.#waiting++
-    await traced(REMOVE, () => peers.remove(removal, options.signal), { ...removal }).finally(() => { this.#waiting-- })
+    await traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }).finally(() => { this.#waiting-- })
   }
 
   // ---- members ----
@@ -534,7 +534,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #leave (): Promise<void> {
     this.#stopBy = systemClock.now() + this.#handOver.timeout
     // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment only. A node that could not listen restores nothing
-    if (this.#kept !== undefined && this.#cluster.peers.isOpen) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
+    if (this.#kept !== undefined && this.#cluster.view.isOpen) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
     this.#search.stop()
     this.#isLeaving = true
     clearTimeout(this.#keepersTimer)

@@ -263,8 +263,8 @@ function throwFailures (outcomes: readonly AdmissionOutcome[]): void {
 
 export interface KnownPeersInit {
   view: View
-  roster: Pick<Roster, 'isExcluded'>
-  admission: Pick<Admission, 'idOf'>
+  roster: Roster
+  admission: Admission
   isManual: boolean
   isConnected: (peer: PeerId) => boolean
 }

@@ -28,7 +28,7 @@ import type { MembershipParts } from '../membership/membership.js'
 import type { NewsTopicInit } from '../peer/member-news.js'
 import type { Party } from './network-warnings.js'
 import type { HandOverLimits } from './replicator.js'
-import type { RingCoreInit, RingPeers } from './ring-core.js'
+import type { RingCoreInit } from './ring-core.js'
 import type { RosterInit } from './roster.js'
 import type { View } from './view.js'
 import type { Network } from '../peer/network.js'
@@ -66,7 +66,6 @@ export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<
 
 export class Cluster {
   readonly view: View
-  readonly peers: RingPeers
   readonly admission: Admission
   readonly core: RingCore
   /** Tells discovery which peers it need not dial. */
@@ -137,7 +136,7 @@ export class Cluster {
         onApart: (id, via) => { this.#warnOfApart(id, via) }
       }
     })
-    const { view, network, peers, roster } = this.core
+    const { view, network, roster } = this.core
     this.#doorkeeper = new Doorkeeper({ connectionManager: components.connectionManager, events: components.events, registrar: components.registrar, upgrader: components.upgrader, network })
     this.#passage = new Passage({
       protocol: `${prefix}/passage/1.2.0`,
@@ -149,7 +148,6 @@ export class Cluster {
       log
     })
     this.view = view
-    this.peers = peers
     this.#exchange = new TableExchange({
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
       dialler: this.#dialler,
@@ -168,7 +166,7 @@ export class Cluster {
       exchange: this.#exchange,
       network,
       ownAddresses: () => components.addressManager.getAddresses(),
-      isOpen: () => this.peers.isOpen,
+      isOpen: () => this.view.isOpen,
       refusal: record => this.#refused.check(record),
       admit: (record, byUser) => { this.#admit(record, byUser) },
       expel: id => { this.#expel(id) },
@@ -177,7 +175,7 @@ export class Cluster {
     })
     this.#shared = new SharedAddresses({
       dial: address => this.admission.lookAgain(address),
-      isOpen: () => this.peers.isOpen,
+      isOpen: () => this.view.isOpen,
       isMember: id => view.has(id),
       onShared: (address, members) => { this.#warnings.shared(hostAndPort(address), members.map(id => this.#party(id))) },
       clock,
@@ -270,14 +268,14 @@ export class Cluster {
 
   /** See {@link handOver}. Runs at most once after each join. */
   async handOver (limits: HandOverLimits): Promise<void> {
-    if (!this.peers.isOpen || this.#gossip === undefined) return
+    if (!this.view.isOpen || this.#gossip === undefined) return
     this.#handingOver ??= handOver({ membership: this.#gossip, core: this.core, clock: this.#init.clock }, limits)
     await this.#handingOver
   }
 
   /** Hands over what this node has, and tells the others that it goes. */
   async leave (limits: HandOverLimits): Promise<void> {
-    if (!this.peers.isOpen || this.#gossip === undefined) return
+    if (!this.view.isOpen || this.#gossip === undefined) return
     await this.handOver(limits)
     await sayGoodbye({ membership: this.#gossip, core: this.core, clock: this.#init.clock })
     // gets are answered until stop(); only news of other members no longer matters

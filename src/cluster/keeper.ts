@@ -34,17 +34,17 @@ import type { SentValue } from '../cache/group-memory.js'
 import type { Lease } from '../cache/lease.js'
 import type { Clock } from '../clock.js'
 import type { Coherence } from '../coherence/coherence.js'
-import type { GroupServer } from '../group/peers.js'
 import type { Network } from '../peer/network.js'
 import type { Copied, Copies } from '../wire/messages.js'
 import type { Ticket } from '../wire/removal.js'
 import type { View } from './view.js'
+import type { CacheGroup } from '../group/cache-group.js'
 import type { Logger } from '@libp2p/interface'
 
 export interface KeeperInit {
   self: string
-  view: Pick<View, 'get' | 'ids'>
-  groups: ReadonlyMap<string, GroupServer>
+  view: View
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
   network: Network
   /** Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies` the groups have. */
   inheritsFrom: (id: string) => boolean
@@ -116,7 +116,7 @@ export class Keeper {
   }
 
   /** Fetches the refused values, which may have been removed, from the former owner: it then says which removals it has heard of. */
-  async #adopt (from: string, server: GroupServer, keys: readonly string[], answer: Copied): Promise<Copied> {
+  async #adopt (from: string, server: CacheGroup<unknown>, keys: readonly string[], answer: Copied): Promise<Copied> {
     await this.#init.coherence.toldAll()
     const has = await server.adopt(keys, from)
     return { ...answer, refused: answer.refused.filter((_position, i) => has[i] !== true) }

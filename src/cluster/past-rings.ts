@@ -5,14 +5,15 @@ import { HANDED_OVER_TTL, LEASE, MAX_PAST_RINGS, MISSED_MARGIN, TAKE_OVER_WINDOW
 import { hash32 } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 import type { Clock, Timer } from '../clock.js'
-import type { FormerOwner, GroupServer } from '../group/peers.js'
+import type { FormerOwner } from '../group/peers.js'
 import type { Rings, View } from './view.js'
+import type { CacheGroup } from '../group/cache-group.js'
 
 export interface PastRingsInit {
   self: string
   view: View
   /** This node's groups. */
-  groups: ReadonlyMap<string, Pick<GroupServer, 'hasCopies'>>
+  groups: ReadonlyMap<string, Pick<CacheGroup<unknown>, 'hasCopies'>>
   clock: Clock
   /** All members have had time to hear of the last change, and ask the present owners. */
   onSettled: () => void

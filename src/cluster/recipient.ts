@@ -15,15 +15,15 @@ import type { Estate } from '../cache/estate.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
 import type { Coherence } from '../coherence/coherence.js'
-import type { GroupServer } from '../group/peers.js'
 import type { Others } from '../peer/port.js'
 import type { Copies, KeyOfGroup } from '../wire/messages.js'
+import type { CacheGroup } from '../group/cache-group.js'
 import type { Logger } from '@libp2p/interface'
 
 export interface RecipientInit {
-  groups: ReadonlyMap<string, GroupServer>
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
   network: Pick<Others, 'peer'>
-  coherence: Pick<Coherence, 'standing' | 'takeOverCheck'>
+  coherence: Coherence
   /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
   pace: () => number
   /** Contact with the member has broken: this node would drop the values that wait for it if their keys moved again. */

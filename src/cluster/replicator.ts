@@ -11,15 +11,15 @@ import { pause, within } from '../clock.js'
 import { COPY_CHECK, COPY_DELAY, COPY_PATIENCE, HAND_OVER_DELAY, TAKE_OVER_WINDOW } from '../constants.js'
 import { placement } from '../ring/placement.js'
 import type { Clock, Timer } from '../clock.js'
-import type { GroupServer } from '../group/peers.js'
 import type { HandOverProgress } from '../interface/groupcache.js'
 import type { KeyOfGroup } from '../wire/messages.js'
 import type { Queue, RecipientInit } from './recipient.js'
 import type { Rings, View } from './view.js'
+import type { CacheGroup } from '../group/cache-group.js'
 
 export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onRisk' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
   self: string
-  view: Pick<View, 'get' | 'hasSeveralKeepers' | 'ids' | 'placement' | 'rings'>
+  view: View
   onProgress: (progress: HandOverProgress) => void
 }
 
@@ -347,7 +347,7 @@ export class Replicator {
     await this.#bring(handOver, [delay, ...HURRIED_PAUSES], timeout)
   }
 
-  #sum (of: (group: GroupServer) => number): number {
+  #sum (of: (group: CacheGroup<unknown>) => number): number {
     return [...this.#init.groups.values()].reduce((sum, group) => sum + of(group), 0)
   }
 
@@ -559,7 +559,7 @@ function pauseUnless (clock: Clock, ms: number, over: Promise<void>): Promise<vo
 }
 
 /** Yields one value of each group in turn, the most recently used first. */
-function * inTurns (groups: ReadonlyMap<string, GroupServer>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
+function * inTurns (groups: ReadonlyMap<string, CacheGroup<unknown>>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
   const sources = Array.from(groups, ([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
   for (let source = sources.shift(); source !== undefined; source = sources.shift()) {
     const next = source.keys.next()

@@ -17,8 +17,7 @@ import { Roster } from './roster.js'
 import { Succession } from './succession.js'
 import { pause, within } from '../clock.js'
 import { LEASE, LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../constants.js'
-import { GroupRing } from './view.js'
-import type { GroupServer, FormerOwner, Peers } from '../group/peers.js'
+import type { FormerOwner, GroupTerms, Peers } from '../group/peers.js'
 import type { Member } from '../interface/group.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { HandOverProgress } from '../interface/groupcache.js'
@@ -33,6 +32,7 @@ import type { View } from './view.js'
 import type { Clock } from '../clock.js'
 import type { Membership } from '../membership/membership.js'
 import type { Removal, Replacement } from '../wire/removal.js'
+import type { CacheGroup } from '../group/cache-group.js'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
 const SETTLE_LOOK = 10
@@ -64,11 +64,10 @@ export interface RingCoreInit extends RosterInit {
 export class RingCore {
   readonly roster: Roster
   readonly network: Network
-  readonly peers: RingPeers
   readonly replicator: Replicator
   readonly names: NameCheck
   readonly succession: Succession
-  readonly #keeper: Keeper
+  readonly keeper: Keeper
   readonly #init: RingCoreInit
   readonly coherence: Coherence
 
@@ -105,9 +104,8 @@ export class RingCore {
       log
     })
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
-    this.#keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
+    this.keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })
-    this.peers = new RingPeers({ network: this.network, coherence: this.coherence, roster: this.roster, replicator: this.replicator, keeper: this.#keeper })
     this.succession = new Succession({ self: init.self, isFlexible: init.takePlace !== undefined, view, network: this.network, take: init.takePlace ?? (async () => {}), clock, log })
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
     this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
@@ -133,10 +131,10 @@ export class RingCore {
       .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).keysFrom(from, prefix))
       .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
       .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
-      .on(COPY, (peer, copies) => this.#keeper.take(peer, copies, false))
+      .on(COPY, (peer, copies) => this.keeper.take(peer, copies, false))
       .on(GIVE, (peer, copies) => {
         this.#checkMember(peer)
-        return this.#keeper.take(peer, copies, true)
+        return this.keeper.take(peer, copies, true)
       })
       .on(HELD, (peer, { group, ring, most }) => groups.has(group) ? this.#group(group).heldFor(peer, ring, most) : [])
       .on(PROBE, (_peer, member) => this.#probe(member))
@@ -165,6 +163,11 @@ export class RingCore {
 
   get view (): View {
     return this.roster.view
+  }
+
+  /** The cluster as one of this node's groups sees it. */
+  peersOf (group: string): Peers {
+    return new RingPeers(this, group)
   }
 
   /** This node begins a group, which is among `groups` already. It takes its keys over from members that have it, as one that joins does. */
@@ -216,7 +219,7 @@ export class RingCore {
     this.roster.past.stop()
     this.replicator.stop()
     this.succession.stop()
-    this.#keeper.stop()
+    this.keeper.stop()
     this.names.clear()
   }
 
@@ -265,13 +268,13 @@ export class RingCore {
 
   #onGone (id: string): void {
     for (const group of this.#init.groups.values()) group.onMemberGone()
-    this.#keeper.memberGone(id)
+    this.keeper.memberGone(id)
   }
 
   #onRing (): void {
     this.names.check()
     this.coherence.onRingChange(this.roster.past.lost)
-    if (this.peers.isOpen) this.#keeper.ringChanged()
+    if (this.view.isOpen) this.keeper.ringChanged()
     this.replicator.ringChanged()
     void this.updateLease()
     this.#init.onRing()
@@ -290,7 +293,7 @@ export class RingCore {
     return dialler.isConnected(this.network.peer(id).peerId) ? heard : 'gone'
   }
 
-  #group (name: string): GroupServer {
+  #group (name: string): CacheGroup<unknown> {
     const group = this.#init.groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
     return group
@@ -301,8 +304,8 @@ export class RingCore {
 // hands over what is left while it goes on answering. Then it says goodbye.
 
 export interface Departing {
-  membership: Pick<Membership, 'announceWithdrawal' | 'withdraw'>
-  core: Pick<RingCore, 'succession' | 'replicator'>
+  membership: Membership
+  core: RingCore
   clock: Clock
 }
 
@@ -325,88 +328,132 @@ export async function handOver ({ membership, core: { succession, replicator }, 
  * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value of another owner. Otherwise: 1. it says goodbye; 2. an
  * owner loses their connection, and takes that for its end; 3. the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
  */
-export async function sayGoodbye ({ membership, core, clock }: { membership: Pick<Membership, 'leave'>, core: Pick<RingCore, 'coherence'>, clock: Clock }): Promise<void> {
+export async function sayGoodbye ({ membership, core, clock }: { membership: Membership, core: RingCore, clock: Clock }): Promise<void> {
   core.coherence.standing.leasedFrom = Infinity
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
 
 // A group's access to the cluster: the ring, past rings, other members, and cluster-wide removals.
 
-export interface RingPeersInit {
-  network: Network
-  coherence: Coherence
-  roster: Pick<Roster, 'view' | 'past' | 'deny' | 'rest' | 'isExcluded'>
-  replicator: Pick<Replicator, 'stored' | 'copied'>
-  keeper: Pick<Keeper, 'hearAll'>
-}
-
-export class RingPeers extends GroupRing implements Peers {
+class RingPeers implements Peers {
+  readonly self: string
   readonly network: Network
   readonly standing: Peers['standing']
-  readonly #init: RingPeersInit
-  readonly #group: string | undefined
+  readonly #core: RingCore
+  readonly #view: View
+  readonly #group: string
 
-  /** @param group - the group whose ring is used; undefined = the ring of all members */
-  constructor (init: RingPeersInit, group?: string) {
-    super(init.roster.view, group)
-    this.#init = init
+  constructor (core: RingCore, group: string) {
+    this.#core = core
+    this.#view = core.view
     this.#group = group
-    this.network = init.network
-    this.standing = init.coherence.standing
+    this.self = core.view.self
+    this.network = core.network
+    this.standing = core.coherence.standing
   }
 
-  /** The RingPeers for one of this node's groups. */
-  of (group: string): RingPeers {
-    return new RingPeers(this.#init, group)
+  get isOpen (): boolean {
+    return this.#view.isOpen
+  }
+
+  get members (): readonly string[] {
+    return this.#view.ids
+  }
+
+  /** @throws PeerUnreachableError when it has left */
+  member (id: string): Member {
+    const member = this.#view.get(id)
+    if (member === undefined) throw new PeerUnreachableError(id, 'it is no member any more')
+    return member
+  }
+
+  owner (key: string): string | undefined {
+    return this.#view.owner(key, this.#group)
+  }
+
+  ownerAt (place: number): string | undefined {
+    return this.#view.ownerAt(place, this.#group)
+  }
+
+  heirs (): ReadonlyMap<string, string> {
+    return this.#view.heirs(this.#group)
+  }
+
+  isOwner (key: string): boolean {
+    return this.#view.owner(key, this.#group) === this.self
+  }
+
+  successor (key: string): string | undefined {
+    return this.#view.successor(key, this.#group)
+  }
+
+  second (key: string): string | undefined {
+    return this.#view.placement(key, 2, this.#group)[1]
+  }
+
+  loadedUnder (key: string): GroupTerms | undefined {
+    return this.#view.loadedUnder(key, this.#group)
+  }
+
+  get mayLoad (): readonly string[] {
+    return this.#view.mayLoad(this.#group)
+  }
+
+  loaders (asker?: string): readonly string[] {
+    return this.#view.loaders(this.#group, asker)
+  }
+
+  after (key: string, member: string): string | undefined {
+    const order = this.#view.owners(key, MAX_ASKED + 1, this.#group)
+    return order[order.indexOf(member) + 1]
   }
 
   regain (): Promise<void> {
-    return this.#init.coherence.standing.regain()
+    return this.#core.coherence.standing.regain()
   }
 
   lacksGroup (member: string): void {
-    if (this.#group !== undefined) this.#init.roster.deny(member, this.#group)
+    this.#core.roster.deny(member, this.#group)
   }
 
   lacksLoader (member: string): boolean {
-    if (this.#init.roster.view.isSilent(member)) return false
-    if (this.#group !== undefined) this.#init.roster.rest(member, this.#group)
+    if (this.#view.isSilent(member)) return false
+    this.#core.roster.rest(member, this.#group)
     return true
   }
 
   get mark (): number {
-    return this.#init.roster.past.markOf(this.#group ?? '')
+    return this.#core.roster.past.markOf(this.#group)
   }
 
   hasLeft (id: string): boolean {
-    const { roster } = this.#init
-    return roster.view.get(id) === undefined && !roster.isExcluded(id)
+    return !this.#view.has(id) && !this.#core.roster.isExcluded(id)
   }
 
   get hasChanged (): boolean {
-    return this.#init.roster.past.isRecent
+    return this.#core.roster.past.isRecent
   }
 
   formerOwners (key: string): readonly FormerOwner[] {
-    return this.#init.roster.past.formerOwners(key, this.#group)
+    return this.#core.roster.past.formerOwners(key, this.#group)
   }
 
   formerOwner (key: string, id: string): FormerOwner {
-    return this.#init.roster.past.formerOwner(key, id, this.#group)
+    return this.#core.roster.past.formerOwner(key, id, this.#group)
   }
 
   takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
-    const { coherence } = this.#init
+    const { coherence } = this.#core
     coherence.catchUp.onTakeOver()
     return coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
   }
 
   hearAll (): Promise<boolean> {
-    return this.#init.keeper.hearAll()
+    return this.#core.keeper.hearAll()
   }
 
   isTold (key: string, since: number): boolean {
-    const { network, roster: { view } } = this.#init
+    const { network, view } = this.#core
     // if the owner is gone for certain, its successor handles removals
     const id = view.owners(key, MAX_ASKED, this.#group).find(id => id === this.self || !network.peer(id).isGone)
     if (id === undefined || id === this.self) return id === this.self
@@ -415,18 +462,18 @@ export class RingPeers extends GroupRing implements Peers {
   }
 
   stored (key: string): void {
-    if (this.#group !== undefined) this.#init.replicator.stored(this.#group, key)
+    this.#core.replicator.stored(this.#group, key)
   }
 
   copied (key: string): Promise<void> | undefined {
-    return this.#group === undefined ? undefined : this.#init.replicator.copied(this.#group, key)
+    return this.#core.replicator.copied(this.#group, key)
   }
 
   remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    return this.#init.coherence.remove(removal, signal)
+    return this.#core.coherence.remove(removal, signal)
   }
 
   set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
-    return this.#init.coherence.set(replacement, wait, signal)
+    return this.#core.coherence.set(replacement, wait, signal)
   }
 }

@@ -6,15 +6,15 @@ import { MAX_MEMBERS } from '../constants.js'
 import { PastRings } from './past-rings.js'
 import { View } from './view.js'
 import type { Clock } from '../clock.js'
-import type { GroupServer } from '../group/peers.js'
 import type { Member } from '../interface/group.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { MemberChange } from '../membership/verdicts.js'
+import type { CacheGroup } from '../group/cache-group.js'
 
 export interface RosterInit {
   self: MemberRecord
   clock: Clock
-  groups: ReadonlyMap<string, GroupServer>
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void

@@ -24,7 +24,7 @@ export interface SuccessionInit {
   self: Pick<MemberRecord, 'id' | 'app'> & RingPlace
   /** This node may take another member's place, since the user gave it no name. */
   isFlexible: boolean
-  view: Pick<View, 'has' | 'holder' | 'members' | 'hasKeepers'>
+  view: View
   network: Pick<Network, 'peer'>
   /** Resolves when the other members know that this node has a place. */
   take: (place: RingPlace) => Promise<void>

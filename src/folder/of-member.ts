@@ -2,13 +2,13 @@
 
 import { KeptValues } from './kept-values.js'
 import type { SentValue } from '../cache/group-memory.js'
-import type { GroupServer } from '../group/peers.js'
 import type { RingCore } from '../cluster/ring-core.js'
 import type { KeptValuesInit } from './kept-values.js'
+import type { CacheGroup } from '../group/cache-group.js'
 
 export interface ValuesOfMemberInit extends Pick<KeptValuesInit, 'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'> {
-  core: Pick<RingCore, 'view' | 'network' | 'coherence'>
-  groups: ReadonlyMap<string, GroupServer>
+  core: RingCore
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
   /** Whether this process has looked for other members wherever it can. */
   hasSearched: () => boolean
   /** Whether a group was only asked for by name, and may still be given its codec. */

@@ -32,7 +32,7 @@ import type { Logger } from '@libp2p/interface'
 
 export interface ClaimsInit<V> {
   name: string
-  settings: Pick<GroupSettings<V>, 'loadTimeout'>
+  settings: GroupSettings<V>
   /** Whether an old value may be answered. */
   mayAnswerOld: () => boolean
   cache: GroupMemory<V>

@@ -338,7 +338,7 @@ const MOMENT = MAX_STANDSTILL / 4
  * out; 3. a get begins here: it must not be answered with the result of that load. So a get joins such a flight in its first moment, and later only if
  * this member would have been told of a removal. A member without a lease is not waited for, and never joins.
  */
-export function joinable<T> (flights: Flights<T>, key: string, peers: Pick<Peers, 'isTold' | 'standing'>, clock: Clock): Flight<T> | undefined {
+export function joinable<T> (flights: Flights<T>, key: string, peers: Peers, clock: Clock): Flight<T> | undefined {
   const flight = flights.get(key)
   if (flight?.strayedAt === undefined) return flight
   const momentLater = flight.strayedAt + MOMENT

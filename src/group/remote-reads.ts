@@ -22,7 +22,7 @@ const VERDICTS_WITHIN = 600
 
 export interface RemoteReadsInit<V> {
   name: string
-  settings: Pick<GroupSettings<V>, 'hot' | 'load' | 'loadMany' | 'loadLocallyOnLoadError'>
+  settings: GroupSettings<V>
   encoder: Encoder<V>
   cache: GroupMemory<V>
   peers: Peers
@@ -219,7 +219,7 @@ function traced (receiver: Receiver): Receiver {
 }
 
 /** The member that answers for a key when `member` cannot: its successor, or the new owner if the ring has changed meanwhile. */
-export function inPlaceOf (member: string, key: string, peers: Pick<Peers, 'owner' | 'after'>): string | undefined {
+export function inPlaceOf (member: string, key: string, peers: Peers): string | undefined {
   const owner = peers.owner(key)
   return owner === member ? peers.after(key, member) : owner
 }

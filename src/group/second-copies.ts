@@ -7,8 +7,8 @@ import type { Clock } from '../clock.js'
 import type { Peers } from './peers.js'
 
 export interface SecondCopiesInit<V> {
-  cache: Pick<GroupMemory<V>, 'second' | 'knownUntil'>
-  peers: Pick<Peers, 'hearAll'>
+  cache: GroupMemory<V>
+  peers: Peers
   clock: Clock
 }
 

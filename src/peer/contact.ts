@@ -177,7 +177,7 @@ const SILENCE_LOOK = 500
 const LONG_SILENCE = 4_000
 
 export interface SilenceInit extends Pick<WatchInit, 'clock' | 'open' | 'ping'> {
-  watch: Pick<SilenceWatch, 'quietSince'>
+  watch: SilenceWatch
   /** Called when the peer falls silent, and again after LONG_SILENCE. */
   onSilence: () => void
 }

@@ -12,7 +12,7 @@ import type { HashRing, RingPeer } from './hash-ring.js'
  * @param ring - the ring of the members that have the key's group
  * @param joined - the number of members at the head of the line to skip, as if they had not joined yet
  */
-export function placement (ring: Pick<HashRing, 'owners' | 'get' | 'nearest'>, key: string, copies: 1 | 2, joined = 0): readonly string[] {
+export function placement (ring: HashRing, key: string, copies: 1 | 2, joined = 0): readonly string[] {
   const hash = hash32(key)
   const line = ring.owners(hash, joined + copies)
   const [owner, successor] = line.slice(joined)

@@ -263,7 +263,7 @@ export class Checker {
       for (const process of this.#init.network.processes.values()) {
         const bar = this.#gone.inMemory(process, key)
         const freshBar = this.#old.inMemory(process, key)
-        if (Math.max(bar, freshBar) === 0 || process.isFrozen || !process.core.peers.isOpen) continue
+        if (Math.max(bar, freshBar) === 0 || process.isFrozen || !process.core.view.isOpen) continue
         const value = process.group.peek(key)
         if (value === undefined) continue
         // a copy of another member's is never old

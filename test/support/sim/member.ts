@@ -7,7 +7,7 @@ import {
 import { peerIdOf } from './sim-transport.js'
 import type { GroupOptions } from '../../../src/interface/group.js'
 import type { HandOverProgress, Timing } from '../../../src/interface/groupcache.js'
-import type { GroupServer, KeptValues, MemberRecord } from './internals.js'
+import type { KeptValues, MemberRecord } from './internals.js'
 import type { SimMachine } from './sim-machine.js'
 import type { SimNode } from './sim-node.js'
 import type { Logger } from '@libp2p/interface'
@@ -39,7 +39,7 @@ export interface Member {
 export function createMember (process: SimNode, init: MemberInit): Member {
   const { clock, random, transport, network } = process
   const { self, timing, machine, log } = init
-  const groups = new Map<string, GroupServer>()
+  const groups = new Map<string, CacheGroup<unknown>>()
   const core: RingCore = new RingCore({
     figures: () => { throw new Error('a simulated member has no figures') },
     self,
@@ -93,9 +93,9 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     warn: init.warn
   })
   const addGroup: Member['addGroup'] = (name, options) => {
-    const shared = { peers: core.peers.of(name), clock, random }
+    const shared = { peers: core.peersOf(name), clock, random }
     const cacheGroup = new CacheGroup({ ...shared, name, settings: groupSettings(options), log })
-    groups.set(name, cacheGroup)
+    groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle({ ...shared, group: cacheGroup }) }
   }
   return { core, membership, folder, addGroup }

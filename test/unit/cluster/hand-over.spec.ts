@@ -8,9 +8,9 @@ import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import type { HandOverLimits, ReplicatorInit } from '../../../src/cluster/replicator.js'
 import type { Departing } from '../../../src/cluster/ring-core.js'
-import type { GroupServer } from '../../../src/group/peers.js'
 import type { HandOverProgress } from '../../../src/index.js'
 import type { Copied, Copies } from '../../../src/wire/messages.js'
+import type { CacheGroup } from '../../../src/group/cache-group.js'
 
 /** For each key, whether the member has taken it; undefined = the member lacks the group. */
 type Taken = readonly boolean[] | undefined
@@ -36,7 +36,7 @@ interface Fixture {
 function start (groups: Record<string, Record<string, number>>): Fixture {
   const clock = new FakeClock()
   const moved = Object.fromEntries(Object.entries(groups).map(([name, keys]) => [name, new Map(Object.entries(keys))]))
-  const server = (keys: Map<string, number>): GroupServer => ({
+  const server = (keys: Map<string, number>): CacheGroup<unknown> => ({
     format: '',
     memory: {
       inTouch: () => {},
@@ -55,7 +55,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
       },
       toSend: (key: string) => keys.has(key) ? { key, bytes: new Uint8Array(1), ttl: 1, age: 0, tags: [] } : undefined
     }
-  }) as unknown as GroupServer
+  }) as unknown as CacheGroup<unknown>
   const leases = new Map(['a', 'b', 'c'].map(id => [id, new Lease(id, Infinity)]))
   const give = async (id: string, { bond, group, values }: Copies): Promise<Copied> => {
     if (bond === 0) return { bond: 1, isKept: false, hasOthers: true, refused: [] }
