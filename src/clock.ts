@@ -10,7 +10,8 @@ export interface Clock {
   now (): number
   /** Runs `task` once, `ms` milliseconds from now. */
   setTimeout (task: () => void, ms: number): Timer
-  clearTimeout (timer: Timer): void
+  /** Like the global function, does nothing without a timer. */
+  clearTimeout (timer: Timer | undefined): void
   /** Replaces the module's function `nextRound`, which is the default. */
   nextRound? (task: () => void): void
 }

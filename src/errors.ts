@@ -37,6 +37,8 @@ export function show (value: unknown): string {
 /** `process.emitWarning`, or a replacement for it. */
 export type Emit = (message: string, options: { type: string, code: string }) => void
 
+export const warnByNode: Emit = (message, options) => { process.emitWarning(message, options) }
+
 /** How a warning of Node is labelled. Node prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {
   return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }

@@ -60,5 +60,15 @@ export class Concurrency {
 export function putLast<K, V> (map: Map<K, V>, key: K, value: V, max: number): void {
   map.delete(key)
   map.set(key, value)
-  if (map.size > max) map.delete(map.keys().next().value as K)
+  dropOldest(map, max)
+}
+
+/** Call after adding an entry: deletes the oldest one if there are more than `max`. */
+export function dropOldest<K> (entries: Map<K, unknown> | Set<K>, max: number): void {
+  if (entries.size > max) entries.delete(entries.keys().next().value as K)
+}
+
+/** Adds an item to the set of a key. */
+export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
+  sets.set(key, (sets.get(key) ?? new Set<V>()).add(item))
 }

@@ -7,7 +7,7 @@ import { bootstrap } from './discovery/bootstrap.js'
 import { dns } from './discovery/dns.js'
 import { host, mdns } from './discovery/mdns.js'
 import { pull } from './discovery/pull.js'
-import { show, warningOf } from './errors.js'
+import { warningOf } from './errors.js'
 import { MAX_WEIGHT, MIN_WEIGHT } from './membership/member-record.js'
 import { TIMINGS } from './membership/detector.js'
 import { booleanOption, durationOption, nameOption, numberOption, oneOf, optionsObject, refuse, sizeOption } from './validation.js'
@@ -105,7 +105,7 @@ export function settingsOf (init: GroupcacheInit): Settings {
 
 function folderOption (folder: unknown): string | undefined {
   if (folder !== undefined && (typeof folder !== 'string' || folder === '' || folder.includes('\0'))) {
-    throw new InvalidParametersError(`folder: expected the path of a folder, such as /var/cache/shop, got ${show(folder)}`)
+    refuse('folder', 'the path of a folder, such as /var/cache/shop', folder)
   }
   // expands `~`, because no shell does that for a path from code or from a settings file
   return folder === undefined ? undefined : asWritten('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
@@ -119,7 +119,7 @@ function weightOption (weight: number | undefined): number {
 
 function logOption (log: GroupcacheInit['log']): Settings['log'] {
   const isLog = log === undefined || log === false || (['info', 'warn'] as const).every(name => typeof (log as Partial<GroupcacheLog> | null)?.[name] === 'function')
-  if (!isLog) throw new InvalidParametersError(`log: expected an object with the methods info and warn, such as console, or false, got ${show(log)}`)
+  if (!isLog) refuse('log', 'an object with the methods info and warn, such as console, or false', log)
   return log
 }
 
@@ -137,7 +137,7 @@ const MAKERS: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] {
   if (discovery === undefined) return [mdns()]
   if (!Array.isArray(discovery) || ![...discovery].every(source => typeof source === 'function')) {
-    throw new InvalidParametersError(`discovery: expected an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn), got ${show(discovery)}`)
+    refuse('discovery', 'an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn)', discovery)
   }
   const uncalled = discovery.find(source => MAKERS.includes(source))
   if (uncalled !== undefined) throw new InvalidParametersError(`discovery: expected a source, which is what ${uncalled.name}(…) returns, got the function ${uncalled.name} itself`)

@@ -18,8 +18,7 @@ import { meteredApart } from './libp2p/traffic-meters.js'
 import { newsTopicOf } from './peer/member-news.js'
 import { secureCluster } from './security/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
-import { functionOption, optionsObject } from './validation.js'
-import { show } from './errors.js'
+import { functionOption, optionsObject, refuse } from './validation.js'
 import { outside } from './outside.js'
 import { listenByDefault, parseAddress } from './peer/addresses.js'
 import { warnOfOpenDoor } from './warnings.js'
@@ -54,7 +53,7 @@ async function create (options: GroupcacheOptions): Promise<StandaloneGroupcache
 function addressesOption (what: string, value: unknown): string[] | undefined {
   if (value === undefined) return undefined
   if (!Array.isArray(value) || !value.every(address => typeof address === 'string')) {
-    throw new InvalidParametersError(`${what}: expected an array of multiaddrs or of host:port, got ${show(value)}`)
+    refuse(what, 'an array of multiaddrs or of host:port', value)
   }
   return Array.from(value, address => parseAddress(address, what).toString())
 }

@@ -112,8 +112,12 @@ export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS
 }
 
 export function tagOption (what: string, value: unknown): string {
-  if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > MAX_TAG_BYTES) {
-    refuse(what, `a well-formed string of 1 to ${MAX_TAG_BYTES} bytes`, value)
+  return shortText(what, value, MAX_TAG_BYTES)
+}
+
+function shortText (what: string, value: unknown, maxBytes: number): string {
+  if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > maxBytes) {
+    refuse(what, `a well-formed string of 1 to ${maxBytes} bytes`, value)
   }
   return value
 }
@@ -148,8 +152,5 @@ export function oneOf<T extends string> (what: string, value: unknown, choices: 
 
 /** A name that is sent to other members: not empty, well-formed, at most 255 bytes of UTF-8. */
 export function nameOption (what: string, value: unknown): string {
-  if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > MAX_NAME_BYTES) {
-    refuse(what, `a well-formed string of 1 to ${MAX_NAME_BYTES} bytes`, value)
-  }
-  return value
+  return shortText(what, value, MAX_NAME_BYTES)
 }

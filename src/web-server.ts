@@ -1,9 +1,7 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
-import { InvalidParametersError } from '@libp2p/interface'
 import { nextRound } from './clock.js'
-import { show } from './errors.js'
-import { durationOption, optionsObject } from './validation.js'
+import { durationOption, optionsObject, refuse } from './validation.js'
 import type { Duration } from './interface/group.js'
 import type { Server } from 'node:http'
 
@@ -32,7 +30,7 @@ export interface StopOptions {
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
   const known = optionsObject<StopOptions>('options', isList(options) ? { signals: options } : options, ['signals', 'server', 'timeout'])
   const isServer = known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
-  if (!isServer) throw new InvalidParametersError(`server: expected a web server, as app.listen() returns it, got ${show(known.server)}`)
+  if (!isServer) refuse('server', 'a web server, as app.listen() returns it', known.server)
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
 

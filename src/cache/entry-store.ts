@@ -16,6 +16,7 @@ import { MAX_BATCH_KEYS, MAX_BATCH_UNITS, UNSET_TTL } from '../constants.js'
 import { Departed, MOST_USES } from './departed.js'
 import { Demand, Entry, POPULAR_FROM, demandAfter } from './entry.js'
 import { Estate } from './estate.js'
+import { addTo } from '../limits.js'
 import type { KeyList } from '../tables/ascii-keys.js'
 import type { Access } from '../tables/columns.js'
 import type { Arena, Memory } from './arena.js'
@@ -1024,11 +1025,7 @@ export class TagIndex {
   }
 
   add (key: string, tags: readonly string[]): void {
-    for (const tag of tags) {
-      const keys = this.#keys.get(tag)
-      if (keys === undefined) this.#keys.set(tag, new Set([key]))
-      else keys.add(key)
-    }
+    for (const tag of tags) addTo(this.#keys, tag, key)
   }
 
   delete (key: string, tags: readonly string[]): void {

@@ -3,10 +3,11 @@
 import { InvalidParametersError, NotStartedError } from '@libp2p/interface'
 import { Concurrency, putLast } from '../limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../constants.js'
-import { HandshakeRefusedError, PeerUnreachableError, messageOf, show } from '../errors.js'
+import { HandshakeRefusedError, PeerUnreachableError, messageOf } from '../errors.js'
 import { untilAborted } from '../flight/abort-signal.js'
 import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../peer/addresses.js'
 import { describedBy } from '../membership/member-record.js'
+import { refuse } from '../validation.js'
 import type { Clock, Timer } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { MemberRecord } from '../membership/member-record.js'
@@ -78,7 +79,7 @@ export class Admission {
    */
   async replace (peers: Iterable<string | Multiaddr>, keep?: ReadonlySet<string>): Promise<void> {
     if (peers === null || typeof peers !== 'object' || !(Symbol.iterator in peers)) {
-      throw new InvalidParametersError(`peers: expected an iterable of multiaddrs, got ${show(peers)}`)
+      refuse('peers', 'an iterable of multiaddrs', peers)
     }
     this.#checkOpen()
     // a copy: the caller may change the list while it waits for its turn
@@ -125,7 +126,7 @@ export class Admission {
     if (isPeerId(peer)) return peer.toString()
     if (typeof peer === 'string' && !/[/:]/.test(peer)) {
       const id = parsePeerId(peer)
-      if (id === undefined) throw new InvalidParametersError(`peer: expected a peer id or a multiaddr such as /ip4/10.0.0.7/tcp/4001, got ${show(peer)}`)
+      if (id === undefined) refuse('peer', 'a peer id or a multiaddr such as /ip4/10.0.0.7/tcp/4001', peer)
       return id.toString()
     }
     const address = parseAddress(peer)
@@ -378,6 +379,6 @@ export class KeptAlive {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
   }
 }

@@ -32,6 +32,7 @@ import type { RingCoreInit } from './ring-core.js'
 import type { RosterInit } from './roster.js'
 import type { View } from './view.js'
 import type { Network } from '../peer/network.js'
+import type { Emit } from '../errors.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -61,7 +62,7 @@ export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<
   random: () => number
   log: Logger
   /** @default warnings of Node */
-  emitWarning?: (message: string, options: { type: string, code: string }) => void
+  emitWarning?: Emit
 }
 
 export class Cluster {

@@ -2,6 +2,7 @@
 
 import { hash32 } from '../ring/hash-ring.js'
 import { ToldTerms, tellTerms } from './group-terms.js'
+import { addTo } from '../limits.js'
 import type { GroupTerms } from '../group/peers.js'
 
 /** Characters of a group's tag in a member's record: 24 bits of its name's hash. A member that is taken for a holder by mistake says so when it is asked. */
@@ -83,11 +84,7 @@ export class GroupHolders {
 
   /** This node begins a group. @param others - the other members at this moment */
   begin (group: string, others: Iterable<string>): void {
-    for (const member of others) {
-      const expected = this.#expected.get(member)
-      if (expected === undefined) this.#expected.set(member, new Set([group]))
-      else expected.add(group)
-    }
+    for (const member of others) addTo(this.#expected, member, group)
   }
 
   /** Records the groups that a member announces. @returns whether that is news */
@@ -106,14 +103,14 @@ export class GroupHolders {
   /** A member that was asked says that it lacks the group. Ignored unless it was only expected to have the group. @returns whether that is news */
   deny (member: string, group: string): boolean {
     if (this.#expected.get(member)?.delete(group) !== true) return false
-    if (!this.#told.has(member)) this.denied.set(member, (this.denied.get(member) ?? new Set()).add(group))
+    if (!this.#told.has(member)) addTo(this.denied, member, group)
     return !this.has(member, group)
   }
 
   /** A member that owns a key of a group that this node loads has answered that there is no value: its keys go to the members that load. @returns whether that is news */
   rest (member: string, group: string): boolean {
     const had = this.has(member, group)
-    this.#idle.set(member, (this.#idle.get(member) ?? new Set()).add(group))
+    addTo(this.#idle, member, group)
     return had
   }
 

@@ -1,6 +1,6 @@
 // Warns of network problems, naming members and addresses, for an operator who has only the default log.
 
-import { warningOf } from '../errors.js'
+import { warnByNode, warningOf } from '../errors.js'
 import type { Emit } from '../errors.js'
 
 /** A member, and where it is tried. */
@@ -17,7 +17,7 @@ export class NetworkWarnings {
   readonly #said = new Map<string, Set<string>>()
 
   /** @param self - this node's name */
-  constructor (self: string, emit: Emit = (message, options) => { process.emitWarning(message, options) }) {
+  constructor (self: string, emit: Emit = warnByNode) {
     this.#self = self
     this.#emit = emit
   }

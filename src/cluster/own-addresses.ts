@@ -68,7 +68,7 @@ export class OwnAddresses {
 
   stop (): void {
     this.#stopWaiting?.()
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
+    this.#clock.clearTimeout(this.#timer)
     for (const type of EVENTS) this.#components.events.removeEventListener(type, this.#onChange)
   }
 }

@@ -48,7 +48,7 @@ export class Search {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
+    this.#clock.clearTimeout(this.#timer)
     this.#timer = this.refusal = undefined
     this.#hasLooked = false
   }
@@ -219,7 +219,7 @@ export class NameCheck {
   }
 
   #cancelNext (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 }

@@ -11,6 +11,7 @@ import { COPIED_BYTES_PER_MS, LEASE, MAX_COPIES_BYTES } from '../constants.js'
 import { GroupNotFoundError } from '../errors.js'
 import { copyOfPacked, COPY, GIVE, writtenNow } from '../wire/messages.js'
 import { PackedValues } from '../wire/packed-values.js'
+import { addTo } from '../limits.js'
 import type { Estate } from '../cache/estate.js'
 import type { SentValue } from '../cache/group-memory.js'
 import type { Clock } from '../clock.js'
@@ -120,10 +121,7 @@ export class Recipient {
 
   /** @param isOwner - the member owns the key, else it is to have the second copy */
   add (group: string, key: string, isOwner: boolean): void {
-    const lots = isOwner ? this.#gifts : this.#copies
-    const keys = lots.get(group)
-    if (keys === undefined) lots.set(group, new Set([key]))
-    else keys.add(key)
+    addTo(isOwner ? this.#gifts : this.#copies, group, key)
     if (isOwner) return
     this.hasCopies = true
     if (!this.isSilent || this.waiting <= MAX_WAITING) return

@@ -156,7 +156,7 @@ export class Replicator {
     this.#isOpen = false
     this.#sweeps++
     this.#endHandOver()
-    for (const timer of [this.#newTimer, this.#checkTimer]) if (timer !== undefined) clock.clearTimeout(timer)
+    for (const timer of [this.#newTimer, this.#checkTimer]) clock.clearTimeout(timer)
     this.#newTimer = this.#checkTimer = undefined
     for (const recipient of this.#recipients.values()) recipient.release()
     this.#recipients.clear()
@@ -430,7 +430,7 @@ export class Replicator {
   }
 
   #endHandOver (): void {
-    if (this.#handOverTimer !== undefined) this.#init.clock.clearTimeout(this.#handOverTimer)
+    this.#init.clock.clearTimeout(this.#handOverTimer)
     this.#handOver?.controller.abort()
     for (const recipient of this.#recipients.values()) recipient.stopGiving()
   }

@@ -5,6 +5,7 @@ import { rightAfter } from '../clock.js'
 import { MAX_MEMBERS } from '../constants.js'
 import { PastRings } from './past-rings.js'
 import { View } from './view.js'
+import { dropOldest } from '../limits.js'
 import type { Clock } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { MemberRecord } from '../membership/member-record.js'
@@ -67,8 +68,7 @@ export class Roster {
     this.#excluded.delete(id)
     this.#excluded.add(id)
     // a list of addresses that comes from elsewhere may go on naming others for as long as the process lives
-    const [oldest] = this.#excluded
-    if (this.#excluded.size > MAX_EXCLUDED && oldest !== undefined) this.#excluded.delete(oldest)
+    dropOldest(this.#excluded, MAX_EXCLUDED)
   }
 
   /** Undoes an exclusion. Only the user can bring back a member that the user removed. */

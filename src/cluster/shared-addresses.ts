@@ -60,7 +60,7 @@ export class SharedAddresses {
   }
 
   stop (): void {
-    for (const { timer } of this.#entries.values()) if (timer !== undefined) this.#init.clock.clearTimeout(timer)
+    for (const { timer } of this.#entries.values()) this.#init.clock.clearTimeout(timer)
     this.#entries.clear()
   }
 

@@ -232,7 +232,7 @@ export class Succession {
   }
 
   #stopTimer (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 }

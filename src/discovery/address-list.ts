@@ -73,8 +73,7 @@ export class AddressList {
   }
 
   #forget (text: string): void {
-    const timer = this.#entries.get(text)?.timer
-    if (timer !== undefined) this.#init.clock.clearTimeout(timer)
+    this.#init.clock.clearTimeout(this.#entries.get(text)?.timer)
     this.#entries.delete(text)
   }
 

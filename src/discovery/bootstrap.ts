@@ -1,12 +1,10 @@
 // Discovery from a list of addresses, for clouds and for tests.
 
-import { InvalidParametersError } from '@libp2p/interface'
 import { lookup } from 'node:dns/promises'
 import { systemClock } from '../clock.js'
 import { Concurrency } from '../limits.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../constants.js'
-import { show } from '../errors.js'
-import { optionsObject } from '../validation.js'
+import { optionsObject, refuse } from '../validation.js'
 import { AddressList, isOwn } from './address-list.js'
 import { listedAddress } from './pull.js'
 import type { Clock } from '../clock.js'
@@ -42,7 +40,7 @@ const LATE = 1_000
  * @throws InvalidParametersError when an address is neither `host:port` nor a multiaddr, or an option is wrong
  */
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
-  if (!Array.isArray(addresses)) throw new InvalidParametersError(`bootstrap: expected an array of multiaddrs or of host:port, got ${show(addresses)}`)
+  if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)
   const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
   // an address that is listed twice is dialled once
   const seeds = [...new Map(Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])).values()]

@@ -220,7 +220,7 @@ class HostSource implements DiscoverySource {
     this.#isStopped = true
     this.#introductions.stop()
     this.#answers.stop()
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
+    this.#clock.clearTimeout(this.#timer)
     const socket = this.#socket
     this.#socket = undefined
     if (socket !== undefined) await new Promise<void>(resolve => { socket.destroy(resolve) })
@@ -300,7 +300,7 @@ export class Throttle {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
+    this.#clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 
@@ -337,7 +337,7 @@ export class FoundPeers {
 
   stop (): void {
     this.#stopping.abort()
-    for (const timer of this.#underWay.values()) if (timer !== undefined) this.#clock.clearTimeout(timer)
+    for (const timer of this.#underWay.values()) this.#clock.clearTimeout(timer)
     this.#underWay.clear()
   }
 

@@ -73,7 +73,7 @@ export class Polling implements DiscoverySource {
 
   stop (): void {
     this.#running?.abort()
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer)
+    this.#clock.clearTimeout(this.#timer)
   }
 
   async #turn (signal: AbortSignal): Promise<void> {

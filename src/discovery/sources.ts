@@ -1,7 +1,7 @@
 // Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and stops, the other sources go on,
 // and the known peers stay. This file also dials the addresses that a source lists.
 
-import { Concurrency } from '../limits.js'
+import { Concurrency, dropOldest } from '../limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../constants.js'
 import { show, warningOf } from '../errors.js'
 import { AddressList } from './address-list.js'
@@ -89,7 +89,7 @@ export class Sources {
   /** Resolves when all have stopped, failed to, or taken too long. Those that could not be started are stopped, too. */
   async stop (): Promise<void> {
     const { log } = this.#init.context
-    if (this.#versionCheck !== undefined) this.#init.clock.clearTimeout(this.#versionCheck)
+    this.#init.clock.clearTimeout(this.#versionCheck)
     const running = this.#running.splice(0)
     for (const list of this.#lists.splice(0)) list.stop()
     await Promise.all(running.map(async ({ source, what }) => {
@@ -132,8 +132,7 @@ export class Sources {
     const peerId = await connect(peer, signal === undefined ? {} : { signal })
     if (isManual) {
       found.peers.add(peerId.toString())
-      const [oldest] = found.peers
-      if (found.peers.size > MAX_MEMBERS && oldest !== undefined) found.peers.delete(oldest)
+      dropOldest(found.peers, MAX_MEMBERS)
     }
     return peerId
   }

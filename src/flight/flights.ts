@@ -3,6 +3,7 @@
 import { AbortError, TimeoutError } from '@libp2p/interface'
 import { KeyColumn, KeyIndex } from '../tables/slots.js'
 import { abortReason, onAbortOf, Cancellation } from './abort-signal.js'
+import { addTo } from '../limits.js'
 import type { Clock } from '../clock.js'
 import type { SignalOptions } from '../interface/group.js'
 import type { Abortable } from './abort-signal.js'
@@ -82,8 +83,7 @@ export class Flights<T> implements Waiters {
     for (const key of this.#joinable.keys()) {
       const flight = this.get(key)
       if (flight === undefined) continue
-      const aside = this.#aside.get(key) ?? new Set()
-      this.#aside.set(key, aside.add(flight))
+      addTo(this.#aside, key, flight)
       this.#ground(key)
     }
     for (const flights of this.#aside.values()) {
@@ -370,7 +370,7 @@ export class Flight<T> implements Abortable {
     } finally {
       isOver = true
       listenNoMore()
-      if (timer !== undefined) this.#clock.clearTimeout(timer)
+      this.#clock.clearTimeout(timer)
     }
   }
 }

@@ -5,6 +5,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError } from '../errors.js'
+import { addTo } from '../limits.js'
 
 /** A key of a group of a cluster. There may be several clusters in a process. */
 export interface Place { readonly cluster: string, readonly group: string, readonly key: string }
@@ -51,7 +52,7 @@ export function beginLoad (places: readonly Place[]): Load {
   const load: Load = { places, waits: new Map(), hasAsked: false }
   for (const place of places) {
     const name = nameOf(place)
-    running.set(name, (running.get(name) ?? new Set()).add(load))
+    addTo(running, name, load)
   }
   return load
 }

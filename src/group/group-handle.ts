@@ -1,11 +1,11 @@
 // A group as its users see it: checks their arguments, and passes the work to CacheGroup or the cluster.
 
-import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
+import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
 import { GroupNotFoundError, show } from '../errors.js'
 import { Cancellation, abortReason, onAbortOf, untilAborted } from '../flight/abort-signal.js'
 import { GET, GET_MANY, REMOVE, traced } from '../tracing.js'
-import { durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, signalOption, tagOption, tagsOption } from '../validation.js'
+import { durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption, tagOption, tagsOption } from '../validation.js'
 import { Entry } from '../cache/entry.js'
 import { nextRound, untilNextRound, within } from '../clock.js'
 import { HOW_OLD, KEYS } from '../wire/messages.js'
@@ -180,7 +180,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
     const { prefix = '' } = optionsObject<{ prefix?: string | undefined }>('options', options, ['prefix'])
-    if (typeof prefix !== 'string') throw new InvalidParametersError(`prefix: expected a string, got ${show(prefix)}`)
+    if (typeof prefix !== 'string') refuse('prefix', 'a string', prefix)
     this.#group.checkOpen()
     const { peers } = this.#init
     /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
@@ -324,7 +324,7 @@ export class GroupHandle<V> implements Group<V> {
       return batch
     } finally {
       listenNoMore()
-      if (timer !== undefined) clock.clearTimeout(timer)
+      clock.clearTimeout(timer)
     }
   }
 
@@ -345,12 +345,12 @@ export class GroupHandle<V> implements Group<V> {
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
     if (typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' || typeof entries === 'string') {
-      throw new InvalidParametersError(`entries: expected pairs of key and value, such as a Map, got ${show(entries)}`)
+      refuse('entries', 'pairs of key and value, such as a Map', entries)
     }
     // if a key occurs twice, its last value counts
     const all = new Map<string, V>()
     for (const entry of entries) {
-      if (!Array.isArray(entry) || entry.length !== 2) throw new InvalidParametersError(`entries: expected pairs of key and value, got ${show(entry)}`)
+      if (!Array.isArray(entry) || entry.length !== 2) refuse('entries', 'pairs of key and value', entry)
       checkKey(entry[0])
       all.set(entry[0], entry[1])
     }
@@ -472,5 +472,5 @@ function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetO
 }
 
 function checkKeys (keys: unknown): asserts keys is readonly unknown[] {
-  if (!Array.isArray(keys)) throw new InvalidParametersError(`keys: expected an array of strings, got ${show(keys)}`)
+  if (!Array.isArray(keys)) refuse('keys', 'an array of strings', keys)
 }

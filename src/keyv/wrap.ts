@@ -1,8 +1,8 @@
 // A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that takes, and waiting callers notice a failure.
 
-import { InvalidParametersError } from '@libp2p/interface'
-import { messageOf, show, warningOf } from '../errors.js'
+import { messageOf, warningOf } from '../errors.js'
 import { MAX_MAKING, isStore } from './store.js'
+import { refuse } from '../validation.js'
 import type { Begun, KeyvGroupcache } from './store.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
@@ -37,7 +37,7 @@ const making = new WeakMap<object, Map<string, SharedCall>>()
  */
 export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promise<T>, { ttl, refreshThreshold = 0 }: WrapOptions = {}): Promise<T> {
   const { store } = keyv
-  if (!isStore(store)) throw new InvalidParametersError(`keyv: expected one whose store is a KeyvGroupcache, got ${show(store)}`)
+  if (!isStore(store)) refuse('keyv', 'one whose store is a KeyvGroupcache', store)
   const { group } = store
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 

@@ -59,7 +59,7 @@ export class GonePeers {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 

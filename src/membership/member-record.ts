@@ -61,8 +61,8 @@ export function supersedes (news: MemberRecord, known: MemberRecord): boolean {
 }
 
 /** Whether a member takes part: gets are routed to it. */
-export function isPresent (record: MemberRecord): boolean {
-  return record.state === 'alive' || record.state === 'suspect'
+export function isPresent ({ state }: Pick<MemberRecord, 'state'>): boolean {
+  return state === 'alive' || state === 'suspect'
 }
 
 /** Whether all these members have weight 0 and no open port. They reach each other only through a third member. */

@@ -87,7 +87,7 @@ export class NodeFigures {
 
   stop (): void {
     const { clock } = this.#init
-    for (const timer of [this.#noting, this.#watching, this.#looking]) if (timer !== undefined) clock.clearTimeout(timer)
+    for (const timer of [this.#noting, this.#watching, this.#looking]) clock.clearTimeout(timer)
     this.#noting = this.#watching = this.#looking = undefined
     this.#notes.length = this.#noted = 0
     this.usage.rest()
@@ -120,15 +120,20 @@ export class NodeFigures {
 
   #groups (): GroupFigures[] {
     const now = this.#init.clock.now()
-    return [...this.#init.groups.values()].filter(({ name }) => !SIDE_DOOR_GROUPS.includes(name)).map(group => {
+    return this.#shown.map(group => {
       const figures = group.figures()
       return { ...figures, ...this.#recentOf(group).until(now, figures) }
     })
   }
 
   #holdings (): GroupHoldings[] {
-    const groups = [...this.#init.groups.values()].filter(({ name }) => !SIDE_DOOR_GROUPS.includes(name))
-    return groups.sort((a, b) => b.stats().bytes - a.stats().bytes).slice(0, MAX_HOLDING).map(group => group.holdings())
+    const largest = this.#shown.sort((a, b) => b.stats().bytes - a.stats().bytes)
+    return largest.slice(0, MAX_HOLDING).map(group => group.holdings())
+  }
+
+  /** The application's groups, without those of the HTTP server. */
+  get #shown (): Array<CacheGroup<unknown>> {
+    return [...this.#init.groups.values()].filter(({ name }) => !SIDE_DOOR_GROUPS.includes(name))
   }
 
   #recentOf (group: CacheGroup<unknown>): Recent {
@@ -161,8 +166,7 @@ export class NodeFigures {
   #note (): void {
     const { clock, memory } = this.#init
     const sum = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0, unreached: 0 }
-    for (const [name, group] of this.#init.groups) {
-      if (SIDE_DOOR_GROUPS.includes(name)) continue
+    for (const group of this.#shown) {
       const { gets, mainHits, hotHits, loads, loadErrors, peerErrors, unreached } = group.figures()
       sum.gets += gets
       sum.hits += mainHits + hotHits

@@ -6,6 +6,7 @@
 
 import type { Clock } from '../clock.js'
 import type { MemberEvent } from '../wire/figures.js'
+import { dropOldest } from '../limits.js'
 
 const MAX_EVENTS = 60
 const MAX_MISSING = 100
@@ -107,8 +108,7 @@ export class MemberEvents {
     const [early] = [...this.#newcomers].find(([, { at, hasPlace }]) => hasPlace && dead.at - at < NOTICED_WITHIN) ?? []
     if (early === undefined) this.#dead.set(dead.name, dead)
     else this.#newcomers.delete(early)
-    const [oldest] = this.#dead.keys()
-    if (this.#dead.size > MAX_MISSING && oldest !== undefined) this.#dead.delete(oldest)
+    dropOldest(this.#dead, MAX_MISSING)
   }
 
   /** Picks the dead member that a new member replaces. A member with keys replaces any dead member; a member that only asks replaces only another such member. */

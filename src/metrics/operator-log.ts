@@ -4,13 +4,14 @@
 import { isLoopback } from '../libp2p/ip-ranges.js'
 import { hostAndPort } from '../peer/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
-import { show, warningOf } from '../errors.js'
+import { show, warnByNode, warningOf } from '../errors.js'
 import type { Replaced } from './member-events.js'
 import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../clock.js'
 import type { Member } from '../interface/group.js'
 import type { GroupcacheLog } from '../interface/groupcache.js'
 import type { GroupFigures, MemberEvent } from '../wire/figures.js'
+import type { Emit } from '../errors.js'
 
 /** Milliseconds for which a group must be healthy before its recovery is logged. */
 const CALM = 30_000
@@ -21,7 +22,7 @@ interface OperatorLogInit {
   /** False = nothing is said. */
   log: GroupcacheLog | false | undefined
   clock: Clock
-  emitWarning?: (message: string, options: { type: string, code: string }) => void
+  emitWarning?: Emit
 }
 
 /** What a structured log gets with a line, besides `code` and `cluster`. */
@@ -137,10 +138,6 @@ function withFields (log: GroupcacheLog & { child?: (fields: object) => Groupcac
 
 function heirs (count: number): string {
   return count === 0 ? 'no member that keeps values is left' : `${count} ${count === 1 ? 'member now answers' : 'members now answer'} for its keys`
-}
-
-function warnByNode (message: string, options: { type: string, code: string }): void {
-  process.emitWarning(message, options)
 }
 
 function percent (part: number, whole: number): string {

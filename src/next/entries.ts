@@ -201,7 +201,7 @@ export class Entries {
   #take (key: string): BegunEntry | undefined {
     const begun = this.#begun.get(key)
     this.#begun.delete(key)
-    if (begun?.timer !== undefined) systemClock.clearTimeout(begun.timer)
+    systemClock.clearTimeout(begun?.timer)
     return begun
   }
 }

@@ -139,7 +139,7 @@ export class SilenceWatch {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
   }
 
   /** The next check sees every new copy: a copy is stored in the tick of its answer, and the timer was already running then. */
@@ -214,7 +214,7 @@ export class Silence {
   }
 
   stop (): void {
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 

@@ -97,7 +97,7 @@ export class Inlet {
     this.#pressure = new BackPressure(stream, () => this.#isWaiting || isBehind(), onFailure)
     listenShortly(stream, event => {
       onMessage()
-      this.#try(() => {
+      guarded(this.#init.onFailure, () => {
         if (this.#isWaiting) this.#reader.keep(event.data)
         else this.#takeTurn(event.data)
         this.#pressure.pauseIfBehind()
@@ -140,7 +140,7 @@ export class Inlet {
       this.#isStalled = true
       return false
     }
-    this.#try(() => {
+    guarded(this.#init.onFailure, () => {
       if (this.#rest?.() === false) this.#rest = undefined
       if (this.#rest === undefined) this.#reader.readOn()
       this.#init.onTurn()
@@ -150,14 +150,6 @@ export class Inlet {
     // deferred: what the resumed stream delivers needs a turn of its own
     rightAfter(() => { this.#pressure.readOn() })
     return false
-  }
-
-  #try (work: () => void): void {
-    try {
-      work()
-    } catch (err) {
-      this.#init.onFailure(err as Error)
-    }
   }
 }
 
@@ -183,7 +175,7 @@ export class BackPressure {
   pauseIfBehind (): void {
     if (this.#isPaused || this.#isResuming || !this.#isBehind()) return
     this.#isPaused = true
-    this.#try(() => { this.#stream.pause() })
+    guarded(this.#onFailure, () => { this.#stream.pause() })
   }
 
   /** To be called when less data waits. */
@@ -192,16 +184,16 @@ export class BackPressure {
     this.#isPaused = false
     // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in between
     this.#isResuming = true
-    this.#try(() => { this.#stream.resume() })
+    guarded(this.#onFailure, () => { this.#stream.resume() })
     this.#isResuming = false
     this.pauseIfBehind()
   }
+}
 
-  #try (work: () => void): void {
-    try {
-      work()
-    } catch (err) {
-      this.#onFailure(err as Error)
-    }
+function guarded (onFailure: (err: Error) => void, work: () => void): void {
+  try {
+    work()
+  } catch (err) {
+    onFailure(err as Error)
   }
 }

@@ -6,10 +6,9 @@ import { hkdfSync, scrypt } from 'node:crypto'
 import { isUint8Array } from 'node:util/types'
 import { systemClock } from '../clock.js'
 import { DEFAULT_CLUSTER, MAX_SECRETS, MIN_SECRET_BYTES, FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../constants.js'
-import { show } from '../errors.js'
 import { LeanEncrypter, noiseCrypto } from '../libp2p/noise.js'
 import { hostIn, isPeerId, parsePeerId } from '../peer/addresses.js'
-import { nameOption, optionsObject } from '../validation.js'
+import { nameOption, optionsObject, refuse } from '../validation.js'
 import { LeakyCount, putLast } from '../limits.js'
 import { limitHandshake } from '../libp2p/early-limits.js'
 import type { FolderKey } from '../folder/sealed-file.js'
@@ -88,14 +87,14 @@ export async function secureCluster (init: ClusterSecurityInit): Promise<Cluster
  */
 export function allowOption (value: unknown): ReadonlySet<string> | undefined {
   if (value === undefined) return undefined
-  if (!Array.isArray(value)) throw new InvalidParametersError(`allow: expected an array of peer ids, got ${show(value)}`)
+  if (!Array.isArray(value)) refuse('allow', 'an array of peer ids', value)
   return new Set(Array.from(value, idOf))
 }
 
 function idOf (peer: unknown): string {
   // spelled as libp2p spells it: an id can be written in several ways
   const id = isPeerId(peer) ? peer : typeof peer === 'string' ? parsePeerId(peer) : undefined
-  if (id === undefined) throw new InvalidParametersError(`allow: expected peer ids such as 12D3KooW…, got ${show(peer)}`)
+  if (id === undefined) refuse('allow', 'peer ids such as 12D3KooW…', peer)
   return id.toString()
 }
 

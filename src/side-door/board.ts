@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks'
 import { insiderOf, Refusal } from './context.js'
 import { SIDE_DOOR_GROUPS } from '../constants.js'
 import { HotKeys } from '../group/usage.js'
+import { dropOldest } from '../limits.js'
 import type { Door, DoorContext } from './context.js'
 import type { HotKey } from '../group/usage.js'
 import type { GroupStats, Member } from '../interface/group.js'
@@ -197,9 +198,7 @@ export class Board {
     } else {
       this.#firstSeen.delete(id)
       this.#gone.set(id, { member: { ...member, state: kind === 'fail' ? 'dead' : 'left' }, at: now })
-      for (const oldest of this.#gone.keys()) {
-        if (this.#gone.size > MAX_GONE) this.#gone.delete(oldest)
-      }
+      dropOldest(this.#gone, MAX_GONE)
     }
     // several members and the ring may change together, and this may be the first of their events
     queueMicrotask(() => { this.#tell() })

@@ -2,6 +2,7 @@
 // show their results.
 
 import { isTooSmall, loaderTrouble } from '../metrics/troubles.js'
+import { isPresent } from '../membership/member-record.js'
 import type { Member } from '../interface/group.js'
 import type { GroupFacts } from '../metrics/troubles.js'
 
@@ -250,10 +251,6 @@ function rankOf (level: Level | undefined): number {
 }
 
 const GONE = 4
-
-export function isPresent ({ state }: Pick<MemberFacts, 'state'>): boolean {
-  return state === 'alive' || state === 'suspect'
-}
 
 function failingPart ({ errors, gets }: { errors: number, gets: number }): number {
   return gets === 0 ? 0 : errors / gets

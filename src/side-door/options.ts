@@ -4,7 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { checkTemplate } from './origin.js'
 import { DEFAULT_MAX_BYTES, MAX_PORT, MAX_VALUE_BYTES } from '../constants.js'
 import { show } from '../errors.js'
-import { booleanOption, durationOption, functionOption, lifetimeOption, nameOption, numberOption, objectOption, optionsObject, sizeOption } from '../validation.js'
+import { booleanOption, durationOption, functionOption, lifetimeOption, nameOption, numberOption, objectOption, optionsObject, refuse, sizeOption } from '../validation.js'
 import type { Lifetimes } from './freshness.js'
 import type { Duration, Group, Size } from '../interface/group.js'
 import type { Groupcache } from '../interface/groupcache.js'
@@ -127,7 +127,9 @@ export function isLoopbackHost (host: string): boolean {
 
 function hostOption (host: unknown): string {
   if (host === undefined) return '127.0.0.1'
-  if (typeof host !== 'string' || !/^[\w.:[\]-]+$/.test(host)) throw new InvalidParametersError(`host: expected an address or a name such as 127.0.0.1, got ${show(host)}`)
+  if (typeof host !== 'string' || !/^[\w.:[\]-]+$/.test(host)) {
+    refuse('host', 'an address or a name such as 127.0.0.1', host)
+  }
   return host.replace(/^\[(.*)\]$/, '$1')
 }
 
@@ -143,7 +145,7 @@ function tokenOption (token: unknown): string | undefined {
 function hostsOption (hosts: unknown): ReadonlySet<string> {
   if (hosts === undefined) return new Set()
   if (!Array.isArray(hosts) || !hosts.every(host => typeof host === 'string' && /^[\w.-]+$/.test(host))) {
-    throw new InvalidParametersError(`allowedHosts: expected an array of host names without ports, got ${show(hosts)}`)
+    refuse('allowedHosts', 'an array of host names without ports', hosts)
   }
   return new Set(hosts.map((host: string) => host.toLowerCase()))
 }

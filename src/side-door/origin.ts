@@ -1,6 +1,6 @@
 // Talks to an HTTP origin: builds the URL for a key, sends the request, and streams the body to a client and to the cache.
 
-import { InvalidParametersError, TimeoutError } from '@libp2p/interface'
+import { TimeoutError } from '@libp2p/interface'
 import { once } from 'node:events'
 import { Agent as HttpAgent, request as httpRequest } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
@@ -8,7 +8,7 @@ import { Readable, pipeline } from 'node:stream'
 import { createGunzip, createInflate } from 'node:zlib'
 import { BODILESS } from './envelope.js'
 import { textOf } from './headers.js'
-import { show } from '../errors.js'
+import { refuse } from '../validation.js'
 import type { Fields } from './headers.js'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Transform } from 'node:stream'
@@ -35,7 +35,7 @@ export function checkTemplate (template: unknown): asserts template is string {
   const url = URL.canParse(example) ? new URL(example) : undefined
   const isFixed = typeof template === 'string' && /^https?:\/\/[^/{}]+\//.test(template)
   if (url === undefined || !isFixed || /[{}#]/.test(example) || url.username !== '') {
-    throw new InvalidParametersError(`origin: expected a URL such as http://127.0.0.1:8000/items/{key}, with {key} or {+key}, and at will {group}, behind its host, got ${show(template)}`)
+    refuse('origin', 'a URL such as http://127.0.0.1:8000/items/{key}, with {key} or {+key}, and at will {group}, behind its host', template)
   }
 }
 

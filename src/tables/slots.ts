@@ -120,14 +120,7 @@ export class KeyIndex {
   }
 
   delete (slot: number): void {
-    const bucket = this.#bucket(this.#hashes[slot] as number)
-    const after = this.#next[slot] as number
-    let before = this.#first[bucket] as number
-    if (before === slot) this.#first[bucket] = after
-    else {
-      while (this.#next[before] !== slot) before = this.#next[before] as number
-      this.#next[before] = after
-    }
+    unlink(this.#first, this.#next, this.#bucket(this.#hashes[slot] as number), slot)
     this.#keys.delete(slot)
     this.#next[slot] = UNUSED
     this.#size--
@@ -167,6 +160,17 @@ export class KeyIndex {
       lastKey = key
     }
     return lastHash
+  }
+}
+
+/** Takes a slot out of its bucket's chain. */
+function unlink (first: Int32Array, next: Int32Array, bucket: number, slot: number): void {
+  const after = next[slot] as number
+  let before = first[bucket] as number
+  if (before === slot) first[bucket] = after
+  else {
+    while (next[before] !== slot) before = next[before] as number
+    next[before] = after
   }
 }
 
@@ -354,14 +358,7 @@ export class RecentNumbers {
   }
 
   delete (slot: number): void {
-    const bucket = this.#bucket(this.#numbers[slot] as number)
-    const after = this.#next[slot] as number
-    let before = this.#first[bucket] as number
-    if (before === slot) this.#first[bucket] = after
-    else {
-      while (this.#next[before] !== slot) before = this.#next[before] as number
-      this.#next[before] = after
-    }
+    unlink(this.#first, this.#next, this.#bucket(this.#numbers[slot] as number), slot)
     this.#order.leave(slot)
   }
 

@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../errors.js'
-import { functionOption, numberOption, objectOption, optionsObject } from '../validation.js'
+import { functionOption, numberOption, objectOption, optionsObject, refuse } from '../validation.js'
 import type { LoadContext, ManyContext } from '../interface/group.js'
 
 export interface FakeOriginOptions<V> {
@@ -154,7 +154,7 @@ export function createFakeOrigin (options?: FakeOriginOptions<unknown>): FakeOri
 }
 
 function checkKey (key: unknown): string {
-  if (typeof key !== 'string') throw new InvalidParametersError(`key: expected a string, got ${show(key)}`)
+  if (typeof key !== 'string') refuse('key', 'a string', key)
   return key
 }
 

@@ -42,9 +42,9 @@ export class SteadyClock implements Clock {
     return timer
   }
 
-  readonly clearTimeout = (timer: Timer): void => {
+  readonly clearTimeout = (timer: Timer | undefined): void => {
     // a timer that was set before this clock existed belongs to the real clock
-    this.#real.clearTimeout('real' in timer ? timer.real as Timer : timer)
+    this.#real.clearTimeout(timer !== undefined && 'real' in timer ? timer.real as Timer : timer)
   }
 
   readonly #look = (): void => {

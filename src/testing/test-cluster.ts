@@ -8,7 +8,7 @@ import { show } from '../errors.js'
 import { outside } from '../outside.js'
 import { buildStandalone } from '../standalone-node.js'
 import { DURATION_UNITS } from '../units.js'
-import { durationOption, numberOption, oneOf, optionsObject, signalOption, defined, functionOption } from '../validation.js'
+import { defined, durationOption, functionOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../validation.js'
 import { MemoryNetwork, networkTransport } from './network.js'
 import { steadyTime } from './steady-time.js'
 import type { Duration, Group, GroupOptions, SignalOptions } from '../interface/group.js'
@@ -89,7 +89,7 @@ function addOptions (options: unknown): AddOptions {
  */
 function sidesOption (sides: unknown, live: readonly number[], check: (what: string, index: unknown) => number): Map<number, number> {
   if (!Array.isArray(sides) || sides.length < 2 || !sides.every(side => Array.isArray(side) && side.length > 0)) {
-    throw new InvalidParametersError(`sides: expected two arrays of indexes or more, such as [[0, 1], [2]], got ${show(sides)}`)
+    refuse('sides', 'two arrays of indexes or more, such as [[0, 1], [2]]', sides)
   }
   const sideOf = new Map<number, number>()
   sides.forEach((side: unknown[], position) => {
@@ -108,7 +108,7 @@ function sidesOption (sides: unknown, live: readonly number[], check: (what: str
 /** @throws InvalidParametersError for an index that does not exist @throws NotStartedError for a node that has ended */
 function liveIndex (what: string, index: unknown, endings: ReadonlyArray<string | undefined>): number {
   if (!Number.isInteger(index) || (index as number) < 0 || (index as number) >= endings.length) {
-    throw new InvalidParametersError(`${what}: expected the index of a node, from 0 to ${endings.length - 1}, got ${show(index)}`)
+    refuse(what, `the index of a node, from 0 to ${endings.length - 1}`, index)
   }
   const ending = endings[index as number]
   if (ending !== undefined) throw new NotStartedError(`${what}: node ${String(index)} ${ending}`)
@@ -379,7 +379,7 @@ export class TestNode {
   /** Builds a node without starting it. @throws InvalidParametersError when an option is wrong */
   static async build ({ index, side, network, cluster, member, names }: TestNodeInit): Promise<TestNode> {
     const { metrics, privateKey, ...init } = memberOptions(index, cluster, member)
-    if (names.includes(init.name)) throw new InvalidParametersError(`name: expected a name that no live node has, got ${show(init.name)}`)
+    if (names.includes(init.name)) refuse('name', 'a name that no live node has', init.name)
     const host = network.place(side)
     const cache = await buildStandalone({
       init: { log: false, ...init, discovery: [meet(network, host)] },

@@ -170,7 +170,7 @@ export const FORGET: Message<Announced, void> = {
   type: 4,
   maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
   write: (fields, { ticket, removal }) => { writeRemoval(fields.f64(ticket), removal) },
-  read: fields => readAnnounced(fields),
+  read: readAnnounced,
   answer: DONE,
   lane: 'removals',
   reachesGivenUp: true,
@@ -252,18 +252,23 @@ export const SETTLE: Message<Settlement, boolean> = {
 /** How old a value is, and for how many milliseconds it is fresh; undefined = it is not there. */
 export interface Age { readonly age: number, readonly ttl: number }
 
-export const HOW_OLD: Message<{ readonly group: string, readonly key: string }, Age | undefined> = {
-  name: 'how_old',
-  type: 17,
+/** The common part of the requests whose question is one key. */
+const ABOUT_KEY: Pick<Message<KeyOfGroup, unknown>, 'write' | 'read' | 'subject'> = {
   write: (fields, { group, key }) => { fields.shortText(group).text(key) },
   read: fields => ({ group: fields.shortText(), key: fields.text() }),
+  subject: question => question
+}
+
+export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
+  ...ABOUT_KEY,
+  name: 'how_old',
+  type: 17,
   answer: answer((fields, found) => { fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0)) }, fields => {
     const [age, ttl] = [fields.f64(), ttlOf(fields.u32())]
     if (age === -1 && ttl === 0) return undefined
     if (!(age >= 0 && age < Infinity) || Object.is(age, -0)) throw new ProtocolViolationError(`a value of ${age} ms, expected 0 or more`)
     return { age, ttl }
-  }),
-  subject: question => question
+  })
 }
 
 /**
@@ -298,15 +303,13 @@ export interface KeyOfGroup { readonly group: string, readonly key: string }
 
 /** Asks a member which keys its load of a key is waiting for, because the loader gets them. */
 export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
+  ...ABOUT_KEY,
   name: 'waits',
   type: 19,
-  write: (fields, { group, key }) => { fields.shortText(group).text(key) },
-  read: fields => ({ group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, places) => {
     fields.u16(places.length)
     for (const { group, key } of places) fields.shortText(group).text(key)
-  }, fields => Array.from({ length: fields.u16() }, () => ({ group: fields.shortText(), key: fields.text() }))),
-  subject: question => question
+  }, fields => Array.from({ length: fields.u16() }, () => ({ group: fields.shortText(), key: fields.text() })))
 }
 
 /** Some of the keys that a member has in memory. @param next - where to go on; 0 = there are no more */

@@ -228,25 +228,6 @@ const showGroups = shortened(new Table(at('groups-table'), /** @type {Array<impo
 
 // ---- keys ----
 
-const hottest = new Table(at('hottest-table'), /** @type {Array<import('./parts.js').Column<KeyLook>>} */ ([
-  { name: 'key', of: ({ key }) => key },
-  { name: 'group', of: ({ group }) => group },
-  { name: 'gets/s', class: 'number', of: ({ rate }) => rate },
-  { name: 'size', class: 'number', of: ({ bytes }) => bytes ?? -1 },
-  { name: 'owner', of: ({ owner }) => owner ?? '' },
-  { name: 'copies', class: 'number', of: ({ copies }) => copies ?? -1 }
-]), ({ group, key, rate, owner, bytes, copies }) => ({
-  id: `${group}\0${key}`,
-  cells: [
-    { text: key, class: 'key', make: () => [keyOf(group, key)] },
-    { text: group, label: 'group', class: 'owner', make: () => inOneLine(group) },
-    { text: many(rate), label: 'gets/s', class: 'number' },
-    { text: size(bytes), label: 'size', class: 'number minor' },
-    { text: owner ?? '–', label: 'owner', class: 'owner minor', make: () => inOneLine(owner ?? '–') },
-    { text: many(copies), label: 'copies', class: 'number minor' }
-  ]
-}))
-
 /** @typedef {{ group: string, key: string }} Keyed */
 
 /** The cells of a key and its group. @param {Keyed} of @returns {Cell[]} */
@@ -256,6 +237,23 @@ const cellsOf = ({ group, key }) => [
 ]
 /** @type {Array<import('./parts.js').Column<any>>} */
 const KEYED = [{ name: 'key', of: ({ key }) => key }, { name: 'group', of: ({ group }) => group }]
+
+const hottest = new Table(at('hottest-table'), /** @type {Array<import('./parts.js').Column<KeyLook>>} */ ([
+  ...KEYED,
+  { name: 'gets/s', class: 'number', of: ({ rate }) => rate },
+  { name: 'size', class: 'number', of: ({ bytes }) => bytes ?? -1 },
+  { name: 'owner', of: ({ owner }) => owner ?? '' },
+  { name: 'copies', class: 'number', of: ({ copies }) => copies ?? -1 }
+]), ({ group, key, rate, owner, bytes, copies }) => ({
+  id: `${group}\0${key}`,
+  cells: [
+    ...cellsOf({ group, key }),
+    { text: many(rate), label: 'gets/s', class: 'number' },
+    { text: size(bytes), label: 'size', class: 'number minor' },
+    { text: owner ?? '–', label: 'owner', class: 'owner minor', make: () => inOneLine(owner ?? '–') },
+    { text: many(copies), label: 'copies', class: 'number minor' }
+  ]
+}))
 
 const slowest = new Table(at('slowest-table'), /** @type {Array<import('./parts.js').Column<Keyed & { ms: number, at: number }>>} */ ([
   ...KEYED, { name: 'at', class: 'number', of: ({ at }) => at }, { name: 'took', class: 'number', of: ({ ms }) => ms }

@@ -43,7 +43,7 @@ export class ProcessClock implements Clock {
     return timer
   }
 
-  clearTimeout (timer: Timer): void {
+  clearTimeout (timer: Timer | undefined): void {
     if (!this.#timers.delete(timer as ProcessTimer)) return
     unset(timer as ProcessTimer)
   }

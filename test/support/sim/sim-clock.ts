@@ -169,8 +169,10 @@ export class SimClock implements Clock {
     this.#scheduler.after(ROUND, task, this.#host)
   }
 
-  clearTimeout (timer: Timer): void {
-    (timer as SimEvent).task = undefined
-    this.#timers.delete(timer as SimEvent)
+  clearTimeout (timer: Timer | undefined): void {
+    if (timer === undefined) return
+    const event = timer as SimEvent
+    event.task = undefined
+    this.#timers.delete(event)
   }
 }
