@@ -137,7 +137,7 @@ export class Replicator {
       onGiven: this.#onGiven,
       onCopied: this.#onCopied,
       onBequeathed: this.#onBequeathed,
-      onReturned: (group, keys) => { for (const key of keys) this.#add(group, key, false) },
+      onReturned: (group, keys) => { for (const key of keys) this.#add(group, key) },
       onLost: id => {
         if (id === this.#heir) for (const { memory } of init.groups.values()) memory.disinherit()
         this.#anew.add(id)
@@ -178,7 +178,7 @@ export class Replicator {
       }
       return recipient.takeCopies()
     })
-    for (const { group, key } of waiting) this.#add(group, key, false)
+    for (const { group, key } of waiting) this.#add(group, key)
     void this.#sweep()
     if (isStopping) return
     const handOver = this.#handOver = new HandOver('ring change')
@@ -207,11 +207,9 @@ export class Replicator {
     return recipient
   }
 
-  /** @returns whether the value has a recipient */
-  #add (group: string, key: string, isMoved: boolean): boolean {
-    const recipient = this.#recipientOf(group, key, isMoved)
-    recipient?.add(group, key, isMoved)
-    return recipient !== undefined
+  /** Queues the second copy of a value. */
+  #add (group: string, key: string): void {
+    this.#recipientOf(group, key, false)?.add(group, key, false)
   }
 
   #sendAll (): void {
@@ -260,7 +258,7 @@ export class Replicator {
 
   readonly #sendNew = (): void => {
     this.#newTimer = undefined
-    for (const [group, keys] of this.#new) for (const key of keys) this.#add(group, key, false)
+    for (const [group, keys] of this.#new) for (const key of keys) this.#add(group, key)
     this.#new.clear()
     this.#sendAll()
   }
@@ -279,7 +277,7 @@ export class Replicator {
     const recipients = [...this.#recipients.values()].filter(({ id, hasCopies }) => hasCopies && this.#init.view.get(id) !== undefined)
     this.#checkTimer = recipients.length === 0 ? undefined : this.#init.clock.setTimeout(this.#check, COPY_CHECK)
     for (const recipient of recipients) {
-      for (const { group, key } of recipient.takeRefused()) this.#add(group, key, false)
+      for (const { group, key } of recipient.takeRefused()) this.#add(group, key)
       void recipient.send()
     }
   }

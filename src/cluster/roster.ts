@@ -47,7 +47,7 @@ export class Roster {
   constructor (init: RosterInit) {
     const { groups, isOther } = init
     this.#init = init
-    this.view = new View(init.self.id, { isStore: init.isStore === true, onlyAsks: init.self.weight === 0 || init.mayLackPlace === true, hasGroup: name => groups.has(name), termsOf: name => groups.get(name)?.terms, ...(isOther === undefined ? {} : { isOther }) })
+    this.view = new View(init.self.id, { isStore: init.isStore === true, onlyAsks: init.self.weight === 0 || init.mayLackPlace === true, hasGroup: name => groups.has(name), termsOf: name => groups.get(name)?.terms, isOther })
     this.view.put(init.self)
     this.past = new PastRings({
       self: init.self.id,

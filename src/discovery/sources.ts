@@ -6,6 +6,7 @@ import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../constants.js'
 import { show, warningOf } from '../errors.js'
 import { AddressList } from './address-list.js'
 import { Complaint, readList } from './pull.js'
+import { within } from '../clock.js'
 import type { Whose } from './address-list.js'
 import type { Clock, Timer } from '../clock.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../interface/groupcache.js'
@@ -103,7 +104,7 @@ export class Sources {
 
   #contextOf (found: Findings): DiscoveryContext {
     const { context, finds, clock, random } = this.#init
-    const list = new AddressList({ ...finds, connect: (address, options) => finds.connect(address, options), dials: this.#dials, patience: PATIENCE, clock, random, log: context.log })
+    const list = new AddressList({ ...finds, dials: this.#dials, patience: PATIENCE, clock, random, log: context.log })
     this.#lists.push(list)
     return {
       ...context,
@@ -187,19 +188,7 @@ export class Sources {
 
   async #inTime (complaint: string, work: () => Promise<void>): Promise<void> {
     const { clock, context: { log } } = this.#init
-    const late = Promise.withResolvers<void>()
-    const timer = clock.setTimeout(() => {
-      log.error(complaint)
-      late.resolve()
-    }, SOURCE_TIMEOUT)
-    const working = work()
-    // it may fail after its time is up
-    working.catch(() => {})
-    try {
-      await Promise.race([working, late.promise])
-    } finally {
-      clock.clearTimeout(timer)
-    }
+    await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(complaint) })
   }
 }
 

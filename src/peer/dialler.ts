@@ -198,7 +198,7 @@ export class Dialler {
   }
 
   #connectionTo (peer: PeerId): Connection | undefined {
-    return this.#init.connectionManager.getConnections(peer).find(({ status }) => status === 'open')
+    return this.connectionsTo(peer)[0]
   }
 }
 
@@ -277,9 +277,8 @@ export class DialOrder {
   /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
   of (peer: PeerId, addresses: readonly Multiaddr[]): { addresses: Multiaddr[], turn: number } {
     const turn = this.#late.get(peer.toString()) ?? 0
-    if (addresses.length < 2) return { addresses: [...addresses], turn }
     const sorted = this.sort(addresses)
-    const from = turn % sorted.length
+    const from = turn % Math.max(1, sorted.length)
     return { addresses: [...sorted.slice(from), ...sorted.slice(0, from)], turn }
   }
 

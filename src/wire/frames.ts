@@ -97,11 +97,6 @@ export function idAfter (first: number, index: number): number {
   return (first + index) >>> 0
 }
 
-/** What follows type and id: a view, to be copied if it is kept. */
-export function restOf (frame: Buffer): Buffer {
-  return frame.subarray(HEAD_BYTES)
-}
-
 /** Encodes a ttl: whole milliseconds, at least 0. A finite ttl is capped at 49.7 days. */
 export function ttlCode (ttl: number): number {
   if (ttl >= UNSET) return ttl === Infinity ? NO_END : ttl === UNSET_TTL ? UNSET : NO_END - 1

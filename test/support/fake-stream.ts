@@ -4,7 +4,7 @@ import { StreamAbortEvent, StreamCloseEvent, StreamMessageEvent } from '@libp2p/
 import { TypedEventEmitter } from 'main-event'
 import { FrameReader } from '../../src/wire/frame-reader.js'
 import { FrameWriter } from '../../src/wire/frame-writer.js'
-import { FrameType, idAfter, idOf, readGet, restOf, typeOf } from '../../src/wire/frames.js'
+import { FrameType, HEAD_BYTES, idAfter, idOf, readGet, typeOf } from '../../src/wire/frames.js'
 import type { MessageStreamEvents, Stream } from '@libp2p/interface'
 
 type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'>
@@ -128,4 +128,9 @@ export function allOf (frames: FrameWriter): Uint8Array {
   const taken: Uint8Array[] = []
   while (frames.byteLength + frames.longBytes > 0) taken.push(frames.take().subarray())
   return new Uint8Array(Buffer.concat(taken))
+}
+
+/** What follows type and id: a view, to be copied if it is kept. */
+export function restOf (frame: Buffer): Buffer {
+  return frame.subarray(HEAD_BYTES)
 }

@@ -1,11 +1,12 @@
 // A stream of frames of all kinds, cut anywhere, into the reader of frames and what reads each of them.
 
 import { FrameReader } from '../../../src/wire/frame-reader.js'
-import { idOf, restOf, typeOf } from '../../../src/wire/frames.js'
+import { idOf, typeOf } from '../../../src/wire/frames.js'
 import { allocatedBy } from '../memory.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { VIOLATION, checkRefusal, must } from '../target.js'
 import { sent, writeAnswer, writeLong, writeRequest } from './valid-frames.js'
+import { restOf } from '../../support/fake-stream.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
