@@ -128,7 +128,7 @@ export class RingCore {
       .on(CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
       .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))
       .on(WAITS, (_peer, { group, key }) => this.#group(group).waitsOf(key))
-      .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).keysFrom(from, prefix))
+      .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).memory.keysFrom(from, prefix))
       .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
       .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
       .on(COPY, (peer, copies) => this.keeper.take(peer, copies, false))
@@ -267,7 +267,8 @@ export class RingCore {
   }
 
   #onGone (id: string): void {
-    for (const group of this.#init.groups.values()) group.onMemberGone()
+    // the member may hold claims even if it owned no keys
+    for (const { claims } of this.#init.groups.values()) claims.endOfAbsent()
     this.keeper.memberGone(id)
   }
 

@@ -190,7 +190,7 @@ export class GroupHandle<V> implements Group<V> {
       for (let from = 0; ;) {
         // the caller's loop may never wait for anything either, so yield to the event loop between pages
         if (from > 0) await new Promise<void>(nextRound)
-        const page = id === peers.self ? this.#group.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
+        const page = id === peers.self ? this.#group.memory.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
         for (const key of page.keys) {
           if (peers.owner(key) === id) yield key
           else strays.add(key)
@@ -253,7 +253,7 @@ export class GroupHandle<V> implements Group<V> {
       return claimed instanceof Entry ? { value: group.decode(key, claimed) } : this.#claimOf(key, claimed)
     } catch (err) {
       // the caller has stopped waiting and will make no value, so release a claim that arrives late
-      claiming.then(late => late instanceof Entry ? undefined : group.endClaim(late), () => {})
+      claiming.then(late => late instanceof Entry ? undefined : group.claims.end(late), () => {})
       throw err
     }
   }
@@ -267,12 +267,12 @@ export class GroupHandle<V> implements Group<V> {
         const made = { bytes: group.encoder.encode(key, value), ...this.#said(key, options) }
         if (isOver) return false
         isOver = true
-        return untilAborted(options.signal, group.endClaim(held, made))
+        return untilAborted(options.signal, group.claims.end(held, made))
       },
       release: () => {
         if (isOver) return
         isOver = true
-        void group.endClaim(held)
+        void group.claims.end(held)
       }
     }
   }

@@ -21,7 +21,7 @@ import type { KeyOfGroup } from '../wire/messages.js'
 import type { Removal } from '../wire/removal.js'
 import type { Encoder } from './encoder.js'
 import type { FormerOwners } from './former-owners.js'
-import type { LoadCounts, Loaded, LocalLoader } from './local-loader.js'
+import type { Loaded, LocalLoader } from './local-loader.js'
 import type { Peers } from './peers.js'
 import type { Attempt, OldAnswers } from './source.js'
 
@@ -92,10 +92,6 @@ export class OwnLoads<V> {
   /** Whether this member has a loader, or may ask a member that has. */
   get canLoad (): boolean {
     return this.#init.loader.isThere || this.#others.areThere
-  }
-
-  get counts (): LoadCounts {
-    return this.#init.loader.counts
   }
 
   /** Call this when the loader was replaced: the previous loader's pending results and failures no longer count. */

@@ -33,13 +33,13 @@ import type { Requester, OrFailure } from './requester.js'
 import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Partial<Pick<ReachInit, 'others' | 'random' | 'onApart'>> {
+export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Pick<ReachInit, 'others' | 'random' | 'onApart'> {
   /** Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See wire/frames.ts. */
   protocols: string[]
   /** The protocol by which members relay streams for each other. @default no relaying */
   relayProtocol?: string | undefined
-  /** Whether this node talks to a peer that comes through another member. @default to everybody */
-  isWelcome?: ((id: string) => boolean) | undefined
+  /** Whether this node talks to a peer that comes through another member. */
+  isWelcome: (id: string) => boolean
   registrar: Pick<Registrar, 'handle' | 'unhandle'>
 }
 
@@ -138,7 +138,7 @@ export class Network implements Others {
   }
 
   #newReach (): Reach {
-    const { clock, dialler, random = Math.random, others = () => [], onApart } = this.#init
+    const { clock, dialler, random, others, onApart } = this.#init
     return new Reach({
       clock,
       random,
@@ -148,14 +148,14 @@ export class Network implements Others {
       transport: {
         connect: id => dialler.tryConnect(this.peer(id).peerId),
         isConnected: id => dialler.isConnected(this.peer(id).peerId),
-        isCrowded: () => dialler.isCrowded === true,
+        isCrowded: () => dialler.isCrowded,
         pingBy: (via, id, timeout) => this.peer(via).probe(id, timeout)
       }
     })
   }
 
   #newRelay (): Relay | undefined {
-    const { relayProtocol, dialler, registrar, clock, log, isWelcome = () => true } = this.#init
+    const { relayProtocol, dialler, registrar, clock, log, isWelcome } = this.#init
     if (relayProtocol === undefined) return undefined
     return new Relay({
       protocol: relayProtocol,
@@ -231,7 +231,7 @@ const CLOSING_TIME = 200
 
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings {
-  dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect'> & Partial<Pick<Dialler, 'isCrowded'>>
+  dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect' | 'isCrowded'>
   answers: Answerers
   /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
   onPeer: (id: string) => Promise<void>

@@ -14,7 +14,7 @@ import type { Logger, PeerId, Stream } from '@libp2p/interface'
 export interface WaysInit {
   /** See {@link LinkSettings.protocols}. */
   protocols: string[]
-  dialler: Pick<Dialler, 'openStream'> & Partial<Pick<Dialler, 'isCrowded'>>
+  dialler: Pick<Dialler, 'openStream' | 'isCrowded'>
   reach: Pick<Reach, 'way' | 'hearers' | 'noteApart'>
   /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
@@ -60,7 +60,7 @@ export class Ways {
     let soon = isKnown ? 'late' : await wait()
     const isSlow = soon === 'late' && !isKnown
     // a crowded process keeps waiting: its search for a relay would ask all members, and have each of them dial
-    if (isSlow) while (soon === 'late' && dialler.isCrowded === true) soon = await wait()
+    if (isSlow) while (soon === 'late' && dialler.isCrowded) soon = await wait()
     if (soon === 'open' || soon === 'final') return direct
     const look = (): Promise<Way> => this.#goRound(id, search)
     const round = isSlow ? this.#looking.run(look) : look()

@@ -10,6 +10,9 @@ import type { Answerers } from '../../src/peer/responder.js'
 import type { Handlers } from './answering-end.js'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 
+/** The settings of a network that knows no third member. */
+const NO_OTHERS = { others: () => [], random: Math.random, isWelcome: () => true }
+
 export const NEAR = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 export const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 
@@ -63,8 +66,10 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
           },
           abort: peer => { made.aborted.push(peer.toString()) },
           isConnected: () => true,
-          tryConnect: async () => 'connected'
+          tryConnect: async () => 'connected',
+          isCrowded: false
         },
+        ...NO_OTHERS,
         registrar: {
           handle: async (_protocols, handler) => { onStream = handler },
           unhandle: async () => { onStream = undefined }
@@ -87,7 +92,8 @@ export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Networ
   return new Network({
     protocols: ['/test/rpc/1.3.0'],
     timeout: 10_000,
-    dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed' },
+    dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed', isCrowded: false },
+    ...NO_OTHERS,
     registrar: { handle: async () => {}, unhandle: async () => {} },
     answers: answersOf(),
     onPeer: async () => {},

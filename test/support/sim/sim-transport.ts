@@ -17,6 +17,7 @@ const EXCHANGE_TIMEOUT = 5_000
 const STREAM_TIMEOUT = 5_000
 
 export class SimTransport {
+  readonly isCrowded = false
   readonly #node: SimNode
   readonly #ends = new Set<ConnectionEnd>()
   readonly #dials = new Map<string, Promise<ConnectionEnd>>()
