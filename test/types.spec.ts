@@ -5,6 +5,8 @@ import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 
 const PROGRAM = fileURLToPath(new URL('support/typed-program.ts', import.meta.url))
+/** The declarations of `msgpackr/pack` do not resolve. Users never load them: no public type names msgpackr. */
+const MSGPACKR = fileURLToPath(new URL('../node_modules/msgpackr/index.d.ts', import.meta.url))
 
 describe('the types', function () {
   this.timeout(120_000)
@@ -15,6 +17,7 @@ describe('the types', function () {
       noEmit: true,
       skipLibCheck: false,
       types: ['node'],
+      paths: { 'msgpackr/pack': [MSGPACKR] },
       lib: ['lib.es2023.d.ts', 'lib.es2024.promise.d.ts', 'lib.es2024.string.d.ts', 'lib.esnext.disposable.d.ts'],
       target: ts.ScriptTarget.ES2022,
       module: ts.ModuleKind.NodeNext,

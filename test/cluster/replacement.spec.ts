@@ -65,7 +65,7 @@ describe('a node that starts before another one stops', function () {
     const third = await startNode({ discovery })
     const group = third.group('g', options)
     await third.ready({ members: 3 })
-    await until(() => first.members.length === 3, { what: 'all see all' })
+    await until(() => [first, second].every(({ members }) => members.length === 3), { what: 'all see all' })
     expect([changes, owners()]).to.deep.equal([0, before])
     expect(third.members.find(({ self }) => self)?.weight).to.equal(0)
 

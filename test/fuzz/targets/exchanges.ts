@@ -2,6 +2,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import * as lp from 'it-length-prefixed'
+import { setImmediate } from 'node:timers/promises'
 import { lonelyNetwork } from '../../support/rpc-pair.js'
 import type { Network } from '../../../src/peer/network.js'
 import { TableExchange } from '../../../src/peer/member-news.js'
@@ -26,8 +27,6 @@ interface Input {
 }
 
 const PEER = peerIdFromString(IDS[0])
-/** Turns of promises in which a conversation comes to its end, once the other side has ended it. */
-const TURNS = 200
 /** What libp2p and the framing of messages say, beside our own. */
 const REFUSALS = ['ProtocolViolationError', 'ConnectionLostError', 'InvalidDataLengthError', 'InvalidDataLengthLengthError', 'InvalidMessageLengthError', 'UnexpectedEOFError', 'StreamResetError', 'StreamStateError']
 
@@ -58,7 +57,8 @@ class Ours {
     const state = { isOver: false }
     const handled = Promise.resolve(this.#onStream?.(this.stream.stream, { remotePeer: PEER } as Connection)).then(() => { state.isOver = true })
     await this.stream.feed(pieces, end)
-    for (let i = 0; i < TURNS && !state.isOver; i++) await Promise.resolve()
+    // Nothing here waits for I/O or a timer, so the conversation is over once all pending promises have settled.
+    await setImmediate()
     must(state.isOver, 'the conversation goes on although the other side has ended it')
     await handled
     for (const line of this.log.errors.concat(this.log.lines)) must(REFUSALS.some(name => line.includes(name)), `the log says: ${line}`)
