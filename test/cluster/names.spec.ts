@@ -69,7 +69,9 @@ describe('a member without a name', () => {
     for (const { displayName } of nodes) expect(members.out).to.include(displayName)
     expect(members.out).to.not.match(PEER_ID)
     expect((await command(['status', '--url', url])).out).to.include(`member ${nodes[0].displayName} of`)
-    expect((await command(['owner', 'default', 'key', '--url', url])).out).to.include(`owner      ${nodes[0].displayName}`)
+    const { out } = await command(['owner', 'default', 'key', '--url', url])
+    const owner = nodes.find(({ peerId }) => new RegExp(`^owner .*${peerId.toString()}`, 'm').test(out))
+    expect(out).to.include(`owner      ${owner?.displayName} `)
   })
 
   it('is shown by its display name on the live page, also when it has died, and can be dismissed [long]', async () => {

@@ -292,7 +292,7 @@ describe('a list of addresses of another IP version', () => {
     Object.assign(context, { addresses: () => own.map(each => multiaddr(each)), components: { connectionManager: { getConnections: () => connections } } })
     return await warningsOf('GROUPCACHE_IP_VERSION', async () => {
       await sources.start()
-      for (const _turn of [1, 2]) {
+      for (let turn = 0; turn < 2; turn++) {
         await source.context().replace(listed)
         await clock.advance(5_000)
       }
