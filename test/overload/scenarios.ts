@@ -93,7 +93,6 @@ function hotKey (node: StandaloneGroupcache): Scenario {
 
 /** Values of 64 MiB, more of them than the caches hold. */
 function hugeValues (node: StandaloneGroupcache): Scenario {
-  let source: Buffer | undefined
   const { get, loads } = counted<Uint8Array>(node, 'huge values', {
     codec: bytes(),
     hot: false,
@@ -101,9 +100,8 @@ function hugeValues (node: StandaloneGroupcache): Scenario {
     maxConcurrentLoads: 2,
     load: async key => {
       await delay(20)
-      // encoding copies it before anything else runs
-      source ??= Buffer.alloc(HUGE_BYTES, 1)
-      const value = source
+      // Each load has its own buffer: a busy member encodes a value in a later round of the event loop.
+      const value = Buffer.alloc(HUGE_BYTES)
       for (const at of [0, HUGE_BYTES - MARK]) value.write(key.padEnd(MARK), at, 'latin1')
       return value
     }
