@@ -9,8 +9,16 @@ import { FrameReader } from '../wire/frame-reader.js'
 import type { Room } from '../wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
 
-/** Each key of a GET counts as a frame. More would make rounds long when all of them begin a load. */
+/** Each key of a GET that begins a load counts as a frame. More of these would make rounds long. */
 export const FRAMES_PER_TURN = 256
+
+/**
+ * The part of a frame that an answer from memory counts as: a sixteenth, and more for its bytes. If each counted whole, a
+ * process whose own work makes rounds long would answer so few that its peers would give up on it.
+ */
+export function framesForHit (bytes: number): number {
+  return Math.min(1, 1 / 16 + bytes / 4_096)
+}
 
 /** Works on a stream's waiting requests, in its turn. @returns whether something is left */
 export type Backlog = () => boolean
@@ -31,9 +39,9 @@ export class FairTurns {
     this.#framesLeft = FRAMES_PER_TURN
   }
 
-  /** Counts a frame that was worked on. @returns whether the turn is over */
-  spend (): boolean {
-    return --this.#framesLeft <= 0
+  /** Counts the frames that were worked on. @returns whether the turn is over */
+  spend (frames = 1): boolean {
+    return (this.#framesLeft -= frames) <= 0
   }
 
   /** Queues a backlog for a later turn. */

@@ -6,7 +6,7 @@ import { GroupNotFoundError, ProtocolViolationError, messageOf } from '../errors
 import { FrameType, Status, idAfter, idOf, maxTagsOn, readBare, readGet, readTrace, typeOf } from '../wire/frames.js'
 import { CATCH_UP, readFrame, writeFrame, PING } from '../wire/messages.js'
 import { leftOut } from '../wire/rooms.js'
-import { FairTurns, Inlet } from './fair-turns.js'
+import { FairTurns, Inlet, framesForHit } from './fair-turns.js'
 import { Outbox } from './outbox.js'
 import { Cancellation } from '../flight/abort-signal.js'
 import { toFailure } from '../wire/remote-failure.js'
@@ -299,10 +299,11 @@ export class ServedGets {
     const { turns } = this.#init
     let next = 0
     const goOn = (): boolean => {
+      let frames: number
       do {
-        this.#get(idAfter(id, next), keys[next] as string, question)
+        frames = this.#get(idAfter(id, next), keys[next] as string, question)
         next++
-      } while (next < keys.length && !turns.spend())
+      } while (next < keys.length && !turns.spend(frames))
       return next < keys.length
     }
     return goOn() ? goOn : undefined
@@ -318,21 +319,24 @@ export class ServedGets {
     if (outbox.frames.drop(id)) replies.fail(id, reason())
   }
 
-  #get (id: number, key: string, question: SharedQuestion): void {
+  /** @returns how many frames of the turn this has used */
+  #get (id: number, key: string, question: SharedQuestion): number {
     if (this.#callers.size > 0 && this.#callers.has(id)) throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
     const { lane, replies } = this.#init
     const caller = new Caller()
-    if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return
+    if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return 1
     try {
       const value = this.#isReady ? this.#ask(key, question, caller) : this.#askWhenReady(key, question, caller)
-      if (!(value instanceof Promise)) this.#reply(id, question, value)
-      else {
-        this.#callers.set(id, caller)
-        replies.answerLater(lane, id, key.length, value, value => { this.#reply(id, question, value) }, () => { this.#callers.delete(id) })
+      if (!(value instanceof Promise)) {
+        this.#reply(id, question, value)
+        return framesForHit(value?.bytes.byteLength ?? 0)
       }
+      this.#callers.set(id, caller)
+      replies.answerLater(lane, id, key.length, value, value => { this.#reply(id, question, value) }, () => { this.#callers.delete(id) })
     } catch (err) {
       replies.fail(id, err)
     }
+    return 1
   }
 
   /** A peer that cannot read the tags must not keep the value, for it would miss their removal. */

@@ -2,14 +2,14 @@
 
 import { expect } from 'chai'
 import { MAX_OUTBOX_BYTES } from '../../../src/constants.js'
-import { FRAMES_PER_TURN, FairTurns } from '../../../src/peer/fair-turns.js'
+import { FRAMES_PER_TURN, FairTurns, framesForHit } from '../../../src/peer/fair-turns.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { PING, writeFrame } from '../../../src/wire/messages.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
-const FLOOD = 5 * FRAMES_PER_TURN
+const FLOOD = 5 * FRAMES_PER_TURN / framesForHit(0)
 
 /** Of one frame with many keys. */
 const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', `k${id}`) })

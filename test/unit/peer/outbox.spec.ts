@@ -12,6 +12,7 @@ import { answersOf } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
+import type { Value } from '../../../src/wire/ask.js'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 const WINDOW = 256 * 1024
@@ -62,6 +63,24 @@ describe('the writing end of a stream', () => {
     expect(responder.peer).to.equal('far')
     return { stream, clock, answered, closed }
   }
+
+  it('answers many more keys from memory in one turn than it begins loads', () => {
+    const askedInOneTurn = (answer: () => Value | Promise<Value>): number => {
+      let asked = 0
+      const stream = new WindowedStream(() => {})
+      const get = (): Value | Promise<Value> => {
+        asked++
+        return answer()
+      }
+      const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, clock: new FakeClock(), answers: answersOf({ get }), onClose: () => {} })
+      stream.onData(gets(0, 4 * FRAMES_PER_TURN))
+      responder.close(new Error('the test is over'))
+      return asked
+    }
+    expect(askedInOneTurn(() => ({ ...VALUE, bytes: new Uint8Array(100) }))).to.equal(4 * FRAMES_PER_TURN)
+    expect(askedInOneTurn(() => ({ ...VALUE, bytes: new Uint8Array(4_096) }))).to.equal(FRAMES_PER_TURN)
+    expect(askedInOneTurn(() => new Promise(() => {}))).to.equal(FRAMES_PER_TURN)
+  })
 
   it('sends all that was asked for to who reads it, though it was far behind', async () => {
     const turns = new FairTurns()
