@@ -155,7 +155,7 @@ export class Source {
   stop (): void {
     this.clear()
     this.#breakers.clear()
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
     this.#timer = undefined
     if (this.#isOld) this.#endOld()
   }
