@@ -20,5 +20,6 @@ export default tseslint.config(
     }
   },
   { files: ['src/**/*.ts'], rules: { 'no-console': 'error', 'no-restricted-properties': ['error', { object: 'AbortSignal', property: 'any', message: 'It lets go of its sources: firstOf() does not.' }] } },
+  { files: ['src/**/*.{ts,js}'], rules: { '@stylistic/max-len': ['error', 120] } },
   { files: ['test/**/*.ts'], rules: { '@typescript-eslint/no-unused-expressions': 'off' } }
 )

@@ -17,9 +17,9 @@ import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promi
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { createGroupcache } from 'groupcache'
-import { GroupMemory } from '../src/cache/group-memory.js'
-import { systemClock } from '../src/clock.js'
-import { messagePack } from '../src/codec/message-pack.js'
+import { GroupMemory } from '../src/store/group-memory.js'
+import { systemClock } from '../src/util/clock.js'
+import { messagePack } from '../src/store/codec/message-pack.js'
 
 const MIB = 1024 * 1024
 const KEYS = 200_000

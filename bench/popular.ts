@@ -1,12 +1,12 @@
 // Which half-life and threshold make a key popular? A model of four members with small hot caches: keys in
 // Zipf's distribution, alone or mixed with a scan of keys that are asked for once. 'always' keeps a copy
-// of every answer, 'popular' of those whose owner has been asked often enough of late (src/cache/entry.ts).
+// of every answer, 'popular' of those whose owner has been asked often enough of late (src/store/entry.ts).
 //
 //   node --import tsx bench/popular.ts [--seed 12345] [--gets 250000]
 
 import { parseArgs } from 'node:util'
 import { LRUCache } from 'lru-cache'
-import { DEMAND_HALF_LIFE, POPULAR_FROM } from '../src/cache/entry.js'
+import { DEMAND_HALF_LIFE, POPULAR_FROM } from '../src/store/entry.js'
 import { generator, zipf } from './zipf.js'
 
 const MEMBERS = 4

@@ -3,7 +3,7 @@
 //   npm run build && node --import tsx bench/ring.ts [--seed 12345] [--keys 1000000]
 
 import { parseArgs } from 'node:util'
-import { hash32, SLOTS } from '../src/ring/hash-ring.js'
+import { hash32, SLOTS } from '../src/cluster/ring/hash-ring.js'
 import { Jump, Maglev } from './ring/buckets.js'
 import { Chosen } from './ring/candidate.js'
 import { keyFamilies } from './ring/keys.js'

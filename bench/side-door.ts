@@ -12,7 +12,7 @@ import type { ChildProcess } from 'node:child_process'
 import type { AddressInfo } from 'node:net'
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '10' }, keys: { type: 'string', default: '500' }, loops: { type: 'string', default: '64' } } })
-const MAIN = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
+const MAIN = fileURLToPath(new URL('../src/integrations/cli/main.ts', import.meta.url))
 const children: ChildProcess[] = []
 
 const asked = new Map<string, number>()

@@ -3,8 +3,8 @@
 //     node --import tsx bench/watching.ts [members] [rounds]
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { createSideDoor } from '../src/side-door/index.js'
-import { createTestCluster } from '../src/testing/index.js'
+import { createSideDoor } from '../src/integrations/http-server/index.js'
+import { createTestCluster } from '../src/integrations/testing/index.js'
 
 const [members = 25, rounds = 5] = process.argv.slice(2).map(Number)
 const SECONDS = 8

@@ -35,7 +35,7 @@ try {
 } catch {
   process.exit(1)
 }
-cpSync('src/side-door/page', 'dist/side-door/page', { recursive: true })
+cpSync('src/integrations/http-server/page', 'dist/side-door/page', { recursive: true })
 
 const { bin, exports, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
 await pack()
@@ -57,8 +57,7 @@ async function pack () {
   const { build } = await import('esbuild')
   const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
   const { metafile } = await build({
-    entryPoints: entries.map(entry => entry.replace(/^(?:\.\/)?dist\/(.*)\.js$/, 'src/$1.ts')),
-    outbase: 'src',
+    entryPoints: entries.map(entry => relative('dist', entry).replace(/\.js$/, '')).map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
     outdir: 'dist',
     bundle: true,
     splitting: true,
@@ -79,11 +78,16 @@ async function pack () {
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
-      const isAtHome = relative('dist', dirname(output)) === relative('src', dirname(input))
+      const isAtHome = dirname(sourceOf(relative('dist', output))) === dirname(input)
       if (input.startsWith('src/') && !isAtHome && readFileSync(input, 'utf8').includes('import.meta.url')) throw new Error(`${input} reads files beside it, and was packed into ${output}`)
     }
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
+}
+
+/** Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/. */
+function sourceOf (path) {
+  return path.includes('/') ? `src/integrations/${path.replace('side-door/', 'http-server/')}` : `src/${path}`
 }
 
 /** Deletes the declarations that no entry reaches. The others may only name packages that users have. */

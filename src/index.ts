@@ -14,38 +14,38 @@
  * ```
  */
 
-import './polyfills.js'
-import { outside } from './outside.js'
-import * as security from './security/cluster-security.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from './interface/groupcache.js'
-import type { ClusterSecurity, ClusterSecurityInit } from './security/cluster-security.js'
+import './util/polyfills.js'
+import { outside } from './util/outside.js'
+import * as security from './transport/cluster-security.js'
+import type { GroupcacheOptions, StandaloneGroupcache } from './api/types/groupcache.js'
+import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
 
-export { gossipsubSettings } from './libp2p/gossipsub.js'
-export { groupcache } from './groupcache.js'
-export { stopOnSignals } from './stop-on-signals.js'
-export type { Stoppable } from './stop-on-signals.js'
-export type { StopOptions } from './web-server.js'
-export { bootstrap } from './discovery/bootstrap.js'
-export { dns } from './discovery/dns.js'
-export { host, mdns } from './discovery/mdns.js'
-export { pull } from './discovery/pull.js'
-export { bytes, json } from './codec/built-in.js'
-export { messagePack } from './codec/message-pack.js'
+export { gossipsubSettings } from './transport/gossipsub.js'
+export { groupcache } from './api/groupcache.js'
+export { stopOnSignals } from './api/stop-on-signals.js'
+export type { Stoppable } from './api/stop-on-signals.js'
+export type { StopOptions } from './api/web-server.js'
+export { bootstrap } from './cluster/discovery/bootstrap.js'
+export { dns } from './cluster/discovery/dns.js'
+export { host, mdns } from './cluster/discovery/mdns.js'
+export { pull } from './cluster/discovery/pull.js'
+export { bytes, json } from './store/codec/built-in.js'
+export { messagePack } from './store/codec/message-pack.js'
 export {
   CodecError, ConnectionLostError, DuplicateGroupError, GroupNotFoundError, HandshakeRefusedError, InvalidationIncompleteError, ListenError, LoadCircleError, LoadError, NameTakenError, OverloadedError,
   OwnerUnreachableError, PeerUnreachableError, ProtocolViolationError, ValueTooLargeError
-} from './errors.js'
-export type { Clock, Timer } from './clock.js'
-export type { BootstrapInit } from './discovery/bootstrap.js'
-export type { DnsInit } from './discovery/dns.js'
-export type { HostInit, MdnsInit } from './discovery/mdns.js'
-export type { NameResolver } from './discovery/dns.js'
-export type { PullFunction, PullInit } from './discovery/pull.js'
-export type { KeyErrorInit } from './errors.js'
-export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, GroupStats, HotOptions, LoadContext, OptionsWithAbsent, Many, ManyContext, Located, SetOptions, StaleFor, SignalOptions, Member, MemberState } from './interface/group.js'
-export type { Duration, ManyKey, Size } from './interface/group.js'
-export type { MemoizeOptions, Memoized } from './interface/memoize.js'
-export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './interface/groupcache.js'
+} from './api/errors.js'
+export type { Clock, Timer } from './util/clock.js'
+export type { BootstrapInit } from './cluster/discovery/bootstrap.js'
+export type { DnsInit } from './cluster/discovery/dns.js'
+export type { HostInit, MdnsInit } from './cluster/discovery/mdns.js'
+export type { NameResolver } from './cluster/discovery/dns.js'
+export type { PullFunction, PullInit } from './cluster/discovery/pull.js'
+export type { KeyErrorInit } from './api/errors.js'
+export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, GroupStats, HotOptions, LoadContext, OptionsWithAbsent, Many, ManyContext, Located, SetOptions, StaleFor, SignalOptions, Member, MemberState } from './api/types/group.js'
+export type { Duration, ManyKey, Size } from './api/types/group.js'
+export type { MemoizeOptions, Memoized } from './api/types/memoize.js'
+export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './api/types/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
 // This function imports libp2p lazily, so a process that starts no node does not load it.
@@ -57,7 +57,7 @@ export type { ClusterSecurity, ClusterSecurityInit }
  * @throws ListenError when it cannot listen (a port in use, an address of another host)
  */
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  const standalone = await outside(() => import('./standalone-node.js'))
+  const standalone = await outside(() => import('./api/standalone-node.js'))
   return standalone.createGroupcache(options)
 }
 

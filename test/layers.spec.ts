@@ -10,29 +10,23 @@ const TEST = fileURLToPath(new URL('.', import.meta.url))
 
 /** From the top down; what stands in one row may import within the row, as long as there is no cycle. */
 const LAYERS: readonly string[][] = [
-  ['next/'],
-  ['cli/'],
-  ['side-door/'],
-  ['index.ts', 'keyv/', 'opentelemetry/', 'testing/'],
-  ['standalone-node.ts', 'stop-on-signals.ts', 'web-server.ts'],
-  ['groupcache.ts'],
-  ['settings.ts', 'warnings.ts'],
-  ['security/', 'metrics/', 'folder/', 'memoize/'],
-  ['cluster/'],
-  ['group/'],
-  ['coherence/'],
-  ['discovery/'],
-  ['wire/', 'peer/'],
-  ['libp2p/'],
-  ['membership/'],
-  ['ring/', 'cache/', 'flight/'],
-  ['codec/', 'tables/'],
-  ['validation.ts'],
-  ['available-memory.ts', 'system-file.ts', 'errors.ts', 'constants.ts', 'clock.ts', 'outside.ts', 'limits.ts', 'polyfills.ts', 'tracing.ts', 'units.ts'],
-  ['interface/']
+  ['integrations/'],
+  ['index.ts'],
+  ['api/'],
+  ['observability/', 'transport/cluster-security.ts'],
+  ['cluster/', 'transfer/'],
+  ['read/'],
+  ['invalidation/', 'transfer/take-over-check.ts'],
+  ['cluster/discovery/'],
+  ['rpc/'],
+  ['transport/'],
+  ['cluster/membership/'],
+  ['cluster/ring/', 'store/'],
+  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'util/'],
+  ['api/types/']
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
-const PURE = ['coherence/', 'membership/', 'ring/', 'cache/', 'flight/', 'codec/', 'tables/']
+const PURE = ['invalidation/', 'cluster/membership/', 'cluster/ring/', 'store/', 'read/flights.ts']
 const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
 
 interface Import { from: string, to: string, isType: boolean }
@@ -52,9 +46,9 @@ function target ({ from, to }: Import): string | undefined {
 }
 
 function layerOf (file: string): number {
-  const layer = LAYERS.findIndex(names => names.some(name => file === name || (name.endsWith('/') && file.startsWith(name))))
-  if (layer === -1) throw new Error(`${file} is in no layer`)
-  return layer
+  const [longest] = LAYERS.flat().filter(name => file.startsWith(name)).sort((a, b) => b.length - a.length)
+  if (longest === undefined) throw new Error(`${file} is in no layer`)
+  return LAYERS.findIndex(names => names.includes(longest))
 }
 
 /** What is wrong with an import, if anything. */
@@ -95,8 +89,8 @@ describe('the layers', () => {
   })
 
   it('would be told from an upward import', () => {
-    expect(fault({ from: 'ring/hash-ring.ts', to: '../group/peers.js', isType: true })).to.include('above')
-    expect(fault({ from: 'membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
+    expect(fault({ from: 'store/arena.ts', to: '../read/batch.js', isType: true })).to.include('above')
+    expect(fault({ from: 'cluster/membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
   })
 
   it('have no cycle, types included', () => {
@@ -107,10 +101,10 @@ describe('the layers', () => {
 })
 
 describe('tests outside test/unit/ and test/support/', () => {
-  it('import nothing from src/group/, src/cache/ or src/cluster/, so that this code can be replaced under them', () => {
+  it('import nothing from src/read/, src/store/ or src/transfer/, so that this code can be replaced under them', () => {
     const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
     expect(files.length).to.be.greaterThan(100)
-    expect(files.filter(file => /\.\.\/src\/(group|cache|cluster)\//.test(readFileSync(join(TEST, file), 'utf8')))).to.deep.equal([])
+    expect(files.filter(file => /\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//.test(readFileSync(join(TEST, file), 'utf8')))).to.deep.equal([])
   })
 })
 

@@ -9,7 +9,7 @@ import { withServer } from './server-process.js'
 import { frameReader, frameWriter } from './tcp-frames.js'
 import type { Contestant, Work } from './contestant.js'
 
-/** As in src/peer/requester.ts. */
+/** As in src/rpc/requester.ts. */
 const MIN_HALF = 8
 
 interface Pending { resolve: (value: Buffer) => void, reject: (err: Error) => void }

@@ -1,7 +1,7 @@
 // Two that spread keys over numbered buckets. The numbers are the places of the sorted names: each member has to
 // find the same ones without being told in which order the others came.
 
-import { hash32 } from '../../src/ring/hash-ring.js'
+import { hash32 } from '../../src/cluster/ring/hash-ring.js'
 import { mix } from './candidate.js'
 import type { Node, Placement } from './candidate.js'
 

@@ -1,6 +1,6 @@
 // What each way of placing keys has to offer to be measured.
 
-import { HashRing, SLOTS } from '../../src/ring/hash-ring.js'
+import { HashRing, SLOTS } from '../../src/cluster/ring/hash-ring.js'
 
 export interface Node {
   readonly name: string

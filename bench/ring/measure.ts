@@ -1,6 +1,6 @@
 // The figures of one way of placing keys.
 
-import { hash32 } from '../../src/ring/hash-ring.js'
+import { hash32 } from '../../src/cluster/ring/hash-ring.js'
 import { memberNames } from './keys.js'
 import type { Candidate, Node, Placement } from './candidate.js'
 import type { Family } from './keys.js'

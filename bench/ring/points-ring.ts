@@ -1,7 +1,7 @@
 // A ring with virtual nodes: each member has points, a key belongs to the first one after it. With several
 // probes the key is looked for at several places, and belongs to the point that is nearest to one of them.
 
-import { hash32 } from '../../src/ring/hash-ring.js'
+import { hash32 } from '../../src/cluster/ring/hash-ring.js'
 import { mix } from './candidate.js'
 import type { Node, Placement } from './candidate.js'
 

@@ -1,6 +1,6 @@
 // Rendezvous hashing: each member has a score for a key, or for a slot of keys, and the best one owns it.
 
-import { hash32 } from '../../src/ring/hash-ring.js'
+import { hash32 } from '../../src/cluster/ring/hash-ring.js'
 import { mix } from './candidate.js'
 import type { Node, Placement } from './candidate.js'
 

@@ -2,11 +2,11 @@
 
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { MAX_MEMBERS, MAX_NAME_BYTES } from '../constants.js'
-import { show } from '../errors.js'
-import { putLast } from '../limits.js'
-import { ofProcess } from '../tables/of-process.js'
-import type { MemberRecord } from '../membership/member-record.js'
+import { MAX_MEMBERS, MAX_NAME_BYTES } from '../util/constants.js'
+import { show } from '../api/errors.js'
+import { putLast } from '../util/limits.js'
+import { ofProcess } from '../util/of-process.js'
+import type { MemberRecord } from './membership/member-record.js'
 
 /** A package's name, where it has one. */
 type NameOf = (folder: string) => string | undefined

@@ -1,12 +1,12 @@
 // Checks each connection as it opens: hangs up if the peer has too many connections, and else limits what the
 // connection may hold.
 
-import { MAX_PEER_CONNECTIONS } from '../constants.js'
-import { ConnectionLostError, ProtocolViolationError } from '../errors.js'
-import { hangUp, limitConnection } from '../libp2p/yamux.js'
-import { consumeAtOnce } from '../libp2p/lists.js'
-import { limitUpgrades } from '../libp2p/early-limits.js'
-import type { Network, Peer } from '../peer/network.js'
+import { MAX_PEER_CONNECTIONS } from '../util/constants.js'
+import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
+import { hangUp, limitConnection } from '../transport/yamux.js'
+import { consumeAtOnce } from '../transport/lists.js'
+import { limitUpgrades } from '../transport/early-limits.js'
+import type { Network, Peer } from '../rpc/network.js'
 import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'
 import type { ConnectionManager, Registrar } from '@libp2p/interface-internal'
 import type { TypedEventTarget } from 'main-event'

@@ -1,9 +1,9 @@
 // Which members have a group: they alone own its keys.
 
-import { hash32 } from '../ring/hash-ring.js'
+import { hash32 } from './ring/hash-ring.js'
 import { ToldTerms, tellTerms } from './group-terms.js'
-import { addTo } from '../limits.js'
-import type { GroupTerms } from '../group/peers.js'
+import { addTo } from '../util/limits.js'
+import type { GroupTerms } from '../read/peers.js'
 
 /** Characters of a group's tag in a member's record: 24 bits of its name's hash. A member that is taken for a holder by mistake says so when it is asked. */
 const TAG_LENGTH = 4

@@ -1,8 +1,8 @@
 // What members tell each other of their groups beside the names: who loads the values, and the settings on which results depend.
 
-import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../constants.js'
-import { show, warningOf } from '../errors.js'
-import type { GroupTerms } from '../group/peers.js'
+import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../util/constants.js'
+import { show, warningOf } from '../api/errors.js'
+import type { GroupTerms } from '../read/peers.js'
 
 /** Separators that occur in no group's tag. */
 const BEGIN = '!'

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
-import { readSystemFile } from '../system-file.js'
+import { readSystemFile } from '../util/system-file.js'
 
 /** Linux picks this id at random at each start of the kernel, which all containers of a machine share. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'

@@ -1,7 +1,7 @@
 // Warns of network problems, naming members and addresses, for an operator who has only the default log.
 
-import { warnByNode, warningOf } from '../errors.js'
-import type { Emit } from '../errors.js'
+import { warnByNode, warningOf } from '../api/errors.js'
+import type { Emit } from '../api/errors.js'
 
 /** A member, and where it is tried. */
 export interface Party { readonly name: string, readonly address?: string | undefined }

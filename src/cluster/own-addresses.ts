@@ -1,9 +1,9 @@
 // Tracks this node's addresses. libp2p knows them only once it listens, and they may change.
 
-import { MAX_ADDRESSES } from '../constants.js'
-import { Complaint } from '../discovery/pull.js'
-import type { Clock, Timer } from '../clock.js'
-import type { GroupcacheComponents } from '../interface/groupcache.js'
+import { MAX_ADDRESSES } from '../util/constants.js'
+import { Complaint } from './discovery/pull.js'
+import type { Clock, Timer } from '../util/clock.js'
+import type { GroupcacheComponents } from '../api/types/groupcache.js'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

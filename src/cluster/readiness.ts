@@ -1,10 +1,10 @@
 // Lets callers of `ready()` wait until there are enough members, and this node is on the ring under its name.
 
 import { TimeoutError } from '@libp2p/interface'
-import { nextRound, rightAfter } from '../clock.js'
-import { abortReason, onAbortOf } from '../flight/abort-signal.js'
-import { NameTakenError } from '../errors.js'
-import type { Clock, Timer } from '../clock.js'
+import { nextRound, rightAfter } from '../util/clock.js'
+import { abortReason, onAbortOf } from '../util/abort-signal.js'
+import { NameTakenError } from '../api/errors.js'
+import type { Clock, Timer } from '../util/clock.js'
 import type { View } from './view.js'
 import type { Logger } from '@libp2p/interface'
 

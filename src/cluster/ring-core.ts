@@ -1,42 +1,42 @@
 // The core of a node, given its members and a way to reach them: the ring, requests, and the
 // coherence of what members hold. It is kept apart from the real network, so that it also runs in virtual time.
 
-import { Coherence } from '../coherence/coherence.js'
-import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../errors.js'
-import { SERVE } from '../tracing.js'
-import { nothingFound } from '../wire/found-values.js'
-import { Answerers, servedBy } from '../peer/responder.js'
-import { Network } from '../peer/network.js'
-import { stringsOf } from '../tables/ascii-keys.js'
-import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, PING, PROBE, REMOVE, SET, SETTLE, STORE, SUCCEED, TAKE_MANY, WAITS } from '../wire/messages.js'
-import { areClientOnly } from '../membership/member-record.js'
-import { Keeper } from './keeper.js'
+import { Coherence } from '../invalidation/coherence.js'
+import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../api/errors.js'
+import { SERVE } from '../observability/tracing.js'
+import { nothingFound } from '../rpc/wire/found-values.js'
+import { Answerers, servedBy } from '../rpc/responder.js'
+import { Network } from '../rpc/network.js'
+import { stringsOf } from '../store/ascii-keys.js'
+import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, PING, PROBE, REMOVE, SET, SETTLE, STORE, SUCCEED, TAKE_MANY, WAITS } from '../rpc/wire/messages.js'
+import { areClientOnly } from './membership/member-record.js'
+import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './readiness.js'
-import { Replicator } from './replicator.js'
+import { Replicator } from '../transfer/replicator.js'
 import { Roster } from './roster.js'
-import { Succession } from './succession.js'
-import { pause, within } from '../clock.js'
-import { LEASE, LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../constants.js'
-import type { FormerOwner, GroupTerms, Peers } from '../group/peers.js'
-import type { Member } from '../interface/group.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { HandOverProgress } from '../interface/groupcache.js'
-import type { Figures, FiguresQuestion } from '../wire/figures.js'
-import type { Probed } from '../wire/messages.js'
-import type { NetworkInit } from '../peer/network.js'
-import type { HandOverLimits } from './replicator.js'
+import { Succession } from '../transfer/succession.js'
+import { pause, within } from '../util/clock.js'
+import { LEASE, LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
+import type { FormerOwner, GroupTerms, Peers } from '../read/peers.js'
+import type { Member } from '../api/types/group.js'
+import type { MemberRecord } from './membership/member-record.js'
+import type { HandOverProgress } from '../api/types/groupcache.js'
+import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
+import type { Probed } from '../rpc/wire/messages.js'
+import type { NetworkInit } from '../rpc/network.js'
+import type { HandOverLimits } from '../transfer/replicator.js'
 import type { NameCheckInit } from './readiness.js'
 import type { RosterInit } from './roster.js'
-import type { SuccessionInit } from './succession.js'
+import type { SuccessionInit } from '../transfer/succession.js'
 import type { View } from './view.js'
-import type { Clock } from '../clock.js'
-import type { Membership } from '../membership/membership.js'
-import type { Removal, Replacement } from '../wire/removal.js'
-import type { CacheGroup } from '../group/cache-group.js'
+import type { Clock } from '../util/clock.js'
+import type { Membership } from './membership/membership.js'
+import type { Removal, Replacement } from '../rpc/wire/removal.js'
+import type { CacheGroup } from '../read/cache-group.js'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
 const SETTLE_LOOK = 10
-/** The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone" before its patience ends (membership/reach.ts), or it waits for a lease. */
+/** The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone" before its patience ends (cluster/membership/reach.ts), or it waits for a lease. */
 const FORMER_PATIENCE = 200
 
 export interface RingCoreInit extends RosterInit {
@@ -48,7 +48,7 @@ export interface RingCoreInit extends RosterInit {
   observer?: NetworkInit['observer']
   /** Returns this node's figures to a member that asks. */
   figures: (question: FiguresQuestion) => Figures
-  /** A leaving member has sent the figures of its last day; see metrics/day.ts. */
+  /** A leaving member has sent the figures of its last day; see observability/day.ts. */
   onDay?: ((day: Uint8Array) => void) | undefined
   /** Another member reports that a dead member was dismissed: it is not coming back. */
   onDismiss?: ((member: { name: string, id: string }) => void) | undefined

@@ -1,16 +1,16 @@
 // Keeps this node's ring: the members that the membership reports, minus those that the user removed. Tells the groups
 // and the application when the ring changes.
 
-import { rightAfter } from '../clock.js'
-import { MAX_MEMBERS } from '../constants.js'
-import { PastRings } from './past-rings.js'
+import { rightAfter } from '../util/clock.js'
+import { MAX_MEMBERS } from '../util/constants.js'
+import { PastRings } from '../transfer/past-rings.js'
 import { View } from './view.js'
-import { dropOldest } from '../limits.js'
-import type { Clock } from '../clock.js'
-import type { Member } from '../interface/group.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { MemberChange } from '../membership/verdicts.js'
-import type { CacheGroup } from '../group/cache-group.js'
+import { dropOldest } from '../util/limits.js'
+import type { Clock } from '../util/clock.js'
+import type { Member } from '../api/types/group.js'
+import type { MemberRecord } from './membership/member-record.js'
+import type { MemberChange } from './membership/verdicts.js'
+import type { CacheGroup } from '../read/cache-group.js'
 
 export interface RosterInit {
   self: MemberRecord

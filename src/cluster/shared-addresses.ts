@@ -1,8 +1,8 @@
 // Addresses that lead to any of several members: a Kubernetes service that is not headless, a load balancer. Two members whose first connections led back to
 // themselves would stay alone for ever, and four that met in pairs would stay two clusters. So such an address is dialled again now and then.
 
-import { putLast } from '../limits.js'
-import type { Clock, Timer } from '../clock.js'
+import { putLast } from '../util/limits.js'
+import type { Clock, Timer } from '../util/clock.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

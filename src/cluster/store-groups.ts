@@ -1,11 +1,11 @@
 // The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So it needs no code for any of them.
 
-import { AnyCodec } from '../codec/any-codec.js'
-import { DEFAULT_FORMAT } from '../constants.js'
-import { groupSettings } from '../group/settings.js'
+import { AnyCodec } from '../store/codec/any-codec.js'
+import { DEFAULT_FORMAT } from '../util/constants.js'
+import { groupSettings } from '../read/settings.js'
 import { makeTag } from './group-holders.js'
-import type { GroupTerms } from '../group/peers.js'
-import type { GroupSettings } from '../group/settings.js'
+import type { GroupTerms } from '../read/peers.js'
+import type { GroupSettings } from '../read/settings.js'
 
 /** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000

@@ -1,6 +1,6 @@
 // Plays the faults of a schedule on a cluster, at their times, and notes when each of them really was.
 
-import '../../src/polyfills.js'
+import '../../src/util/polyfills.js'
 import { now } from '../support/history.js'
 import { describe } from './fault.js'
 import type { ChaosOrigin } from './chaos-origin.js'

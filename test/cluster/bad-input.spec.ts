@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { connect } from 'node:net'
-import { MAX_VALUE_BYTES } from '../../src/constants.js'
+import { MAX_VALUE_BYTES } from '../../src/util/constants.js'
 import { DuplicateGroupError, ListenError, PeerUnreachableError, ValueTooLargeError, createGroupcache } from '../../src/index.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'

@@ -1,18 +1,18 @@
 // What the commands of the command line make of a cluster that is not well, and of a server that is no member.
 
 import { expect } from 'chai'
-import { clientOf } from '../../src/cli/client.js'
-import { loaderTrouble } from '../../src/metrics/troubles.js'
+import { clientOf } from '../../src/integrations/cli/client.js'
+import { loaderTrouble } from '../../src/observability/troubles.js'
 import { command } from '../support/cli.js'
 import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { HttpOrigin, closeDoors, events, openAt, openDoor } from '../support/side-doors.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
-import type { GroupcacheService } from '../../src/groupcache.js'
+import type { GroupcacheService } from '../../src/api/groupcache.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/side-door/watch.js'
-import type { Figures } from '../../src/wire/figures.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { Figures } from '../../src/rpc/wire/figures.js'
 
 const figuresOf = (node: StandaloneGroupcache): Promise<Figures> => (node as unknown as GroupcacheService).figuresOf(node.peerId.toString(), { past: false, keys: [], news: true })
 const hang = (): Promise<string> => new Promise(() => {})

@@ -2,10 +2,10 @@
 
 import { expect } from 'chai'
 import { LoadError } from '../../src/index.js'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { rejection } from '../support/thrown.js'
 import type { Group } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 const later = (): Promise<void> => new Promise(resolve => { setImmediate(resolve) })
 

@@ -5,9 +5,9 @@ import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-ho
 import { expect } from 'chai'
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { setImmediate } from 'node:timers/promises'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 describe('the async context of a caller', () => {
   const request = new AsyncLocalStorage<string>()
@@ -81,7 +81,7 @@ describe('the async context of a caller', () => {
   })
 
   it('is lost although the module was loaded in a request', async () => {
-    const { outside } = await request.run('loads the module', () => import(`../../src/outside.js?${Date.now()}`)) as { outside: <R>(work: () => R) => R }
+    const { outside } = await request.run('loads the module', () => import(`../../src/util/outside.js?${Date.now()}`)) as { outside: <R>(work: () => R) => R }
     expect(request.run('now', () => outside(() => request.getStore()))).to.equal(undefined)
     expect(request.run('now', () => new AsyncResource('test').runInAsyncScope(() => request.getStore()))).to.equal('now')
   })

@@ -9,10 +9,10 @@ import assert from 'node:assert/strict'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { startPrivatePostgres } from '../../examples/fastify-postgres/private-postgres.js'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { leaveOut } from '../support/leave-out.js'
 import { startPrivateMariadb } from '../support/private-mariadb.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 import type { PrivateMariadb } from '../support/private-mariadb.js'
 
 /** What is in the rows of each database. */

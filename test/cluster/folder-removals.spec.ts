@@ -4,15 +4,15 @@ import { expect } from 'chai'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Coherence } from '../../src/coherence/coherence.js'
-import { MAX_RECENT_REMOVALS } from '../../src/constants.js'
+import { Coherence } from '../../src/invalidation/coherence.js'
+import { MAX_RECENT_REMOVALS } from '../../src/util/constants.js'
 import { bootstrap } from '../../src/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { all, patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/standalone-node.js'
+import type { StandaloneService } from '../../src/api/standalone-node.js'
 
 describe('a value in a folder does not come back', () => {
   let folder: string

@@ -2,9 +2,9 @@
 
 import { expect } from 'chai'
 import { until } from '../support/until.js'
-import { createFakeOrigin, createTestCluster } from '../../src/testing/index.js'
+import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { FakeOrigin, TestCluster } from '../../src/testing/index.js'
+import type { FakeOrigin, TestCluster } from '../../src/integrations/testing/index.js'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`)
 

@@ -3,7 +3,7 @@
 import { notFound } from '@hapi/boom'
 import { expect } from 'chai'
 import Fastify from 'fastify'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { rejection } from '../support/thrown.js'
 import type { Group, LoadError } from '../../src/index.js'
 

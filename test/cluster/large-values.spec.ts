@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { randomBytes } from 'node:crypto'
 import { bytes } from '../../src/index.js'
-import { MAX_VALUE_BYTES } from '../../src/constants.js'
+import { MAX_VALUE_BYTES } from '../../src/util/constants.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import type { Group } from '../../src/index.js'
 

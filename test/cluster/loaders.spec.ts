@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { LoadError } from '../../src/index.js'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, Many, ManyContext } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `product ${i}`)
 

@@ -1,8 +1,8 @@
 // What one connection may hold, on two real ends of Yamux.
 
 import { expect } from 'chai'
-import { MAX_CONNECTION_BYTES, MAX_NEGOTIATION_BYTES, STREAM_BYTES } from '../../src/constants.js'
-import { limitConnection } from '../../src/libp2p/yamux.js'
+import { MAX_CONNECTION_BYTES, MAX_NEGOTIATION_BYTES, STREAM_BYTES } from '../../src/util/constants.js'
+import { limitConnection } from '../../src/transport/yamux.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Connection, Stream } from '@libp2p/interface'

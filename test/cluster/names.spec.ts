@@ -10,8 +10,8 @@ import { closeDoors, openAt } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { GroupcacheOptions } from '../../src/index.js'
-import type { Look } from '../../src/side-door/watch.js'
-import type { StandaloneService } from '../../src/standalone-node.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { StandaloneService } from '../../src/api/standalone-node.js'
 
 const PEER_ID = /12D3KooW/
 

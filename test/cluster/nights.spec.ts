@@ -5,8 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { closeDoors, events, openAt } from '../support/side-doors.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import type { GroupOptions, StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/side-door/watch.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 /** Members whose callers ask all the time, and what the page of the first one says. */
 class Night {

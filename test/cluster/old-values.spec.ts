@@ -1,7 +1,7 @@
 // An application and its operator are told when a group lives on old values.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
 import type { OldValues, StandaloneGroupcache } from '../../src/index.js'
 

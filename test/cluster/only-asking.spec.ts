@@ -1,7 +1,7 @@
 // Members that own no keys: they ask, and make values where the owner cannot.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
 import type { Group } from '../../src/index.js'
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { messagePack } from '../../src/index.js'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
 import type { Group } from '../../src/index.js'
 

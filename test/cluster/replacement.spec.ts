@@ -1,9 +1,9 @@
 // Real nodes in place of each other, as in a deploy.
 
 import { expect } from 'chai'
-import { systemClock } from '../../src/clock.js'
+import { systemClock } from '../../src/util/clock.js'
 import { bootstrap } from '../../src/index.js'
-import { createFakeOrigin, createTestCluster } from '../../src/testing/index.js'
+import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
 import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'

@@ -7,7 +7,7 @@ import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.
 import { thrownBy } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key-${i}`)
 

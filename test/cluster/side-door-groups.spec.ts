@@ -1,10 +1,10 @@
 // Groups of the application in an HTTP server. The type check of this file is part of the test.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { closeDoors, openAt } from '../support/side-doors.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 describe('the option groups of createSideDoor', () => {
   let cluster: TestCluster

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { Agent, get } from 'node:http'
-import { createSideDoor } from '../../src/side-door/index.js'
+import { createSideDoor } from '../../src/integrations/http-server/index.js'
 import { stopClusters } from '../support/clusters.js'
 import { HttpOrigin, closeDoors, openDoor } from '../support/side-doors.js'
 import { rejection } from '../support/thrown.js'

@@ -3,15 +3,15 @@
 import { expect } from 'chai'
 import { gzipSync } from 'node:zlib'
 import { bootstrap } from '../../src/index.js'
-import { createSideDoor } from '../../src/side-door/index.js'
+import { createSideDoor } from '../../src/integrations/http-server/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { buildReleased, hasReleased, importReleased } from '../support/released.js'
 import { HttpOrigin, closeDoors, events } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import type { Stream } from '@libp2p/interface'
-import type { SideDoor } from '../../src/side-door/index.js'
+import type { SideDoor } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/side-door/watch.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
 
 describe('side doors of two versions', function () {
   this.timeout(300_000)

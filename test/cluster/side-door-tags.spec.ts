@@ -1,7 +1,7 @@
 // Removals by tag over HTTP: after one that succeeds nothing is left that named the tag.
 
 import { expect } from 'chai'
-import { MAX_TAGS } from '../../src/constants.js'
+import { MAX_TAGS } from '../../src/util/constants.js'
 import { stopClusters } from '../support/clusters.js'
 import { HttpOrigin, closeDoors, openDoor } from '../support/side-doors.js'
 import { until } from '../support/until.js'

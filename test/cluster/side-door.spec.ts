@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { request } from 'node:http'
-import { run } from '../../src/cli/run.js'
+import { run } from '../../src/integrations/cli/run.js'
 import { command } from '../support/cli.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { closeDoors, HttpOrigin, openAt, openDoor, openDoors } from '../support/side-doors.js'

@@ -1,15 +1,15 @@
 // The cluster and the origin that users test with: see docs/testing.md.
 
 import { expect } from 'chai'
-import { MAX_STANDSTILL } from '../../src/constants.js'
-import { createFakeOrigin, createTestCluster } from '../../src/testing/index.js'
-import { SteadyClock } from '../../src/testing/steady-time.js'
+import { MAX_STANDSTILL } from '../../src/util/constants.js'
+import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
+import { SteadyClock } from '../../src/integrations/testing/steady-time.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { rejection, thrownBy } from '../support/thrown.js'
 import { TimerWatch } from '../support/timers.js'
 import { until } from '../support/until.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 const names = (node: StandaloneGroupcache | undefined): string[] => (node?.members ?? []).map(({ name }) => name).sort()
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`)

@@ -2,7 +2,7 @@
 
 import { trace } from '@opentelemetry/api'
 import { expect } from 'chai'
-import { ValueRequest } from '../../src/peer/requester.js'
+import { ValueRequest } from '../../src/rpc/requester.js'
 import { startAskingEnd } from '../support/asking-end.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { keyOwnedBy } from '../support/nodes.js'

@@ -3,8 +3,8 @@
 import { expect } from 'chai'
 import Keyv from 'keyv'
 import * as one from '../../src/index.js'
-import { KeyvGroupcache, wrap } from '../../src/keyv/index.js'
-import { createTestCluster } from '../../src/testing/index.js'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { settled } from '../support/fake-clock.js'
 import { until } from '../support/until.js'
 

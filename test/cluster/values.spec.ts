@@ -1,9 +1,9 @@
 // Values and errors as they come over a real connection.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { rejection } from '../support/thrown.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 describe('over a connection', () => {
   let cluster: TestCluster

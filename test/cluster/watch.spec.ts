@@ -4,8 +4,8 @@ import { expect } from 'chai'
 import { closeDoors, events, openAt } from '../support/side-doors.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { until } from '../support/until.js'
-import type { GroupcacheService } from '../../src/groupcache.js'
-import type { Look } from '../../src/side-door/watch.js'
+import type { GroupcacheService } from '../../src/api/groupcache.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
 
 afterEach(async () => {
   await closeDoors()

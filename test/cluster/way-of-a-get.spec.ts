@@ -12,7 +12,7 @@ describe('a get of a value that another member has', () => {
   it(`passes through at most ${MOST_FILES} files of ours, from the public call to the socket, there and back`, async () => {
     const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', SCRIPT])
     const files = JSON.parse(stdout) as string[]
-    expect(files).to.include.members(['group/group-handle.ts', 'peer/requester.ts', 'peer/responder.ts'])
+    expect(files).to.include.members(['api/group-handle.ts', 'rpc/requester.ts', 'rpc/responder.ts'])
     expect(files.length, files.join(', ')).to.be.at.most(MOST_FILES)
   })
 })

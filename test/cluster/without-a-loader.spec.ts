@@ -1,11 +1,11 @@
 // A process that has a group without its loader, as a queue worker that removes what its jobs change, beside processes that load it.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group } from '../../src/index.js'
-import type { TestCluster } from '../../src/testing/index.js'
+import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 interface User { id: string, by: number }
 

@@ -1,8 +1,8 @@
 // How long values, local copies, stale values and failures are served.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/constants.js'
-import { show } from '../../src/errors.js'
+import { LEASE } from '../../src/util/constants.js'
+import { show } from '../../src/api/errors.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

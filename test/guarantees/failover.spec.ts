@@ -1,7 +1,7 @@
 // A get is answered although members are dead, silent, without the group, or disagree about the ring.
 
 import { expect } from 'chai'
-import { LEASE, MAX_ASKED, MAX_STANDSTILL, STAND_IN_TTL } from '../../src/constants.js'
+import { LEASE, MAX_ASKED, MAX_STANDSTILL, STAND_IN_TTL } from '../../src/util/constants.js'
 import { GroupNotFoundError, LoadError, PeerUnreachableError } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

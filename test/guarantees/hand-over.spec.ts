@@ -1,7 +1,7 @@
 // When the ring changes, values move to their new owners instead of being loaded again, and nothing removed comes back.
 
 import { expect } from 'chai'
-import { LEASE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../../src/constants.js'
+import { LEASE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
 import { json, messagePack } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

@@ -1,7 +1,7 @@
 // The limits on loads, waiting callers and memory hold, and what exceeds them fails fast.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, MAX_WAITING_GETS } from '../../src/constants.js'
+import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, MAX_WAITING_GETS } from '../../src/util/constants.js'
 import { OverloadedError, bytes } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

@@ -1,7 +1,7 @@
 // Every member reads the value that was stored, and no caller can change it for another.
 
 import { expect } from 'chai'
-import { DEFAULT_FORMAT } from '../../src/constants.js'
+import { DEFAULT_FORMAT } from '../../src/util/constants.js'
 import { CodecError, ValueTooLargeError, bytes, json, messagePack } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'

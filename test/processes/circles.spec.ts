@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { fileURLToPath } from 'node:url'
-import { systemClock } from '../../src/clock.js'
+import { systemClock } from '../../src/util/clock.js'
 import { Child, endChildren } from '../support/child.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { rejection } from '../support/thrown.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { systemClock } from '../../src/clock.js'
+import { systemClock } from '../../src/util/clock.js'
 import { until } from '../support/until.js'
 import { WorkerProcess, endWorkers, startWorkers } from '../support/worker-process.js'
 import type { WorkerOptions } from '../support/worker-process.js'

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { argumentsOf } from '../support/program.js'
-import { lapsed } from '../../src/libp2p/lapsed.js'
+import { lapsed } from '../../src/transport/lapsed.js'
 import { until } from '../support/until.js'
 
 describe('the dependencies', () => {

@@ -2,7 +2,7 @@
 // let in is answered rightly, nobody is given up, and afterwards all is as before. `npm run overload` measures it.
 
 import { expect } from 'chai'
-import { MAX_WAITING_GETS } from '../../src/constants.js'
+import { MAX_WAITING_GETS } from '../../src/util/constants.js'
 import { OverloadRun } from '../overload/overload-run.js'
 import { endChildren } from '../support/child.js'
 import type { Outcome } from '../overload/overload-run.js'

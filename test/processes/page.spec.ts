@@ -6,7 +6,7 @@ import { endServed, serve } from '../support/cli.js'
 import { events } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import { leaveOut } from '../support/leave-out.js'
-import type { Look } from '../../src/side-door/watch.js'
+import type { Look } from '../../src/integrations/http-server/watch.js'
 import type { Served } from '../support/cli.js'
 import type { Browser, Page } from 'playwright-core'
 

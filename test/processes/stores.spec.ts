@@ -78,7 +78,7 @@ describe('two stores, and three applications of weight 0 without an open port', 
   })
 
   it('end when they are told to, though something else listens to their parent, as PM2 has it', async () => {
-    const { flags, file } = program(new URL('../../src/cli/main.ts', import.meta.url))
+    const { flags, file } = program(new URL('../../src/integrations/cli/main.ts', import.meta.url))
     const listens = 'data:text/javascript,process.on("message", () => {})'
     const store = fork(file, ['store', '--cluster', randomUUID(), '--discovery', 'none'], { execArgv: [...flags, '--import', listens], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
     await once(store.stdout as Readable, 'data')

@@ -1,7 +1,7 @@
 // In virtual time: containers are replaced while all kinds of calls are made. A container's address goes with it, so a member that dials it waits for seconds.
 
 import { expect } from 'chai'
-import { pause } from '../../src/clock.js'
+import { pause } from '../../src/util/clock.js'
 import { seeded } from '../support/seeds.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode, SimNodeInit } from '../support/sim/sim-node.js'

@@ -1,9 +1,9 @@
 // In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever they do, the store keeps its values.
 
 import { expect } from 'chai'
-import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/constants.js'
-import { ConnectionLostError } from '../../src/errors.js'
-import { Verdicts } from '../../src/membership/verdicts.js'
+import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
+import { ConnectionLostError } from '../../src/api/errors.js'
+import { Verdicts } from '../../src/cluster/membership/verdicts.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import { rejection } from '../support/thrown.js'

@@ -1,7 +1,7 @@
 // In virtual time: new processes that have taken over values before they meet members whose logs of removals are full.
 
 import { expect } from 'chai'
-import { MAX_LOGGED_REMOVALS } from '../../src/constants.js'
+import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { CalmCluster, KEYS, SETTLED, overflowLog } from '../support/sim/calm-cluster.js'
 import { expectOutcome } from '../support/sim/scenario.js'
 import { replacementMeetsRemover } from '../support/sim/scenarios/transfers.js'

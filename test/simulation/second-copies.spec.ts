@@ -1,7 +1,7 @@
 // In virtual time: with second copies, what a process had that is killed is answered by the next in line, and loaded by nobody.
 
 import { expect } from 'chai'
-import { REMOVALS_KEPT_FOR } from '../../src/constants.js'
+import { REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import { SimTransport } from '../support/sim/sim-transport.js'

@@ -1,7 +1,7 @@
 // In virtual time: callers do not wait for members that come and go.
 
 import { expect } from 'chai'
-import { HAND_OVER_DELAY } from '../../src/constants.js'
+import { HAND_OVER_DELAY } from '../../src/util/constants.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import { CONTACT_EXPECTED, GENTLE_FOR } from '../support/sim/internals.js'
 import type { Group } from '../../src/index.js'

@@ -1,17 +1,17 @@
 // A responder on a stream and a clock of the test's own.
 
-import { ProtocolViolationError } from '../../src/errors.js'
-import { FairTurns } from '../../src/peer/fair-turns.js'
-import { Lane } from '../../src/peer/lane.js'
-import { Answerers, Responder } from '../../src/peer/responder.js'
-import { CATCH_UP, FORGET, PROBE, REMOVE, SET } from '../../src/wire/messages.js'
+import { ProtocolViolationError } from '../../src/api/errors.js'
+import { FairTurns } from '../../src/rpc/fair-turns.js'
+import { Lane } from '../../src/rpc/lane.js'
+import { Answerers, Responder } from '../../src/rpc/responder.js'
+import { CATCH_UP, FORGET, PROBE, REMOVE, SET } from '../../src/rpc/wire/messages.js'
 import { plain } from './asking-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
-import type { Probed } from '../../src/wire/messages.js'
-import type { GetHandler } from '../../src/peer/responder.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../../src/wire/removal.js'
+import type { Probed } from '../../src/rpc/wire/messages.js'
+import type { GetHandler } from '../../src/rpc/responder.js'
+import type { Announced, Hop, Removal, Replacement, Ticket } from '../../src/rpc/wire/removal.js'
 import type { FakeLog } from './fake-log.js'
 
 export interface AnsweringEnd {

@@ -1,9 +1,9 @@
 // A requester on a stream and a clock of the test's own.
 
-import { Requester } from '../../src/peer/requester.js'
+import { Requester } from '../../src/rpc/requester.js'
 import { FakeClock } from './fake-clock.js'
 import { FakeStream } from './fake-stream.js'
-import type { Value } from '../../src/wire/ask.js'
+import type { Value } from '../../src/rpc/wire/ask.js'
 
 /** Milliseconds that the peer may be silent. */
 export const TIMEOUT = 1_000

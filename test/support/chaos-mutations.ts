@@ -1,8 +1,8 @@
 // What is taken out, or broken, in the workers on purpose, to show that the checks find it. Nothing unless CHAOS_MUTATION names something.
 
-import { CacheGroup } from '../../src/group/cache-group.js'
-import { RemoteReads } from '../../src/group/remote-reads.js'
-import { Flights } from '../../src/flight/flights.js'
+import { CacheGroup } from '../../src/read/cache-group.js'
+import { RemoteReads } from '../../src/read/remote-reads.js'
+import { Flights } from '../../src/read/flights.js'
 import { patch } from './patch.js'
 import { MUTATIONS as SAFEGUARDS } from './sim/mutations.js'
 

@@ -3,11 +3,11 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { run } from '../../src/cli/run.js'
+import { run } from '../../src/integrations/cli/run.js'
 import { argumentsOf } from './program.js'
 import type { ChildProcess } from 'node:child_process'
 
-const MAIN = argumentsOf(new URL('../../src/cli/main.ts', import.meta.url))
+const MAIN = argumentsOf(new URL('../../src/integrations/cli/main.ts', import.meta.url))
 const running = new Set<ChildProcess>()
 
 export interface Outcome { code: number, out: string, err: string }

@@ -1,13 +1,13 @@
 // What tests of contact do to an asking end.
 
-import { LEASE } from '../../src/constants.js'
-import { FrameType } from '../../src/wire/frames.js'
+import { LEASE } from '../../src/util/constants.js'
+import { FrameType } from '../../src/rpc/wire/frames.js'
 import { plain, startAskingEnd } from './asking-end.js'
 import { settled } from './fake-clock.js'
 import { written } from './fake-stream.js'
 import { getOn } from './get-on.js'
-import { DIGEST, PING, writeFrame } from '../../src/wire/messages.js'
-import type { Value } from '../../src/wire/ask.js'
+import { DIGEST, PING, writeFrame } from '../../src/rpc/wire/messages.js'
+import type { Value } from '../../src/rpc/wire/ask.js'
 import type { AskingEnd } from './asking-end.js'
 
 /** As by default, the peer may be silent for longer than a lease. */

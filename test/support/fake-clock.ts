@@ -1,7 +1,7 @@
 // Time that stands still until a test moves it.
 
-import '../../src/polyfills.js'
-import type { Clock, Timer } from '../../src/clock.js'
+import '../../src/util/polyfills.js'
+import type { Clock, Timer } from '../../src/util/clock.js'
 
 interface FakeTimer { at: number, order: number, task: () => void }
 

@@ -2,9 +2,9 @@
 
 import { StreamAbortEvent, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
-import { FrameReader } from '../../src/wire/frame-reader.js'
-import { FrameWriter } from '../../src/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, idAfter, idOf, readGet, typeOf } from '../../src/wire/frames.js'
+import { FrameReader } from '../../src/rpc/wire/frame-reader.js'
+import { FrameWriter } from '../../src/rpc/wire/frame-writer.js'
+import { FrameType, HEAD_BYTES, idAfter, idOf, readGet, typeOf } from '../../src/rpc/wire/frames.js'
 import type { MessageStreamEvents, Stream } from '@libp2p/interface'
 
 type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'>

@@ -1,10 +1,10 @@
 // A GET on one stream, as a promise.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { ValueRequest } from '../../src/peer/requester.js'
-import type { Abortable } from '../../src/flight/abort-signal.js'
-import type { Ask, Value } from '../../src/wire/ask.js'
-import type { Requester } from '../../src/peer/requester.js'
+import { ValueRequest } from '../../src/rpc/requester.js'
+import type { Abortable } from '../../src/util/abort-signal.js'
+import type { Ask, Value } from '../../src/rpc/wire/ask.js'
+import type { Requester } from '../../src/rpc/requester.js'
 
 /** Whom failures name. */
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')

@@ -1,7 +1,7 @@
 // A process with a listener like that of a Next.js server, and a member that is started as in instrumentation.js.
 
 import { onExit } from 'signal-exit'
-import { startMember } from '../../src/next/index.js'
+import { startMember } from '../../src/integrations/next/index.js'
 
 // with 'once', a listener that cleans up and sends the signal again
 if (process.argv[2] === 'once') process.once('SIGTERM', () => { setImmediate(() => { process.stdout.write('cleaned up'); process.kill(process.pid, 'SIGTERM') }) })

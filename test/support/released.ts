@@ -5,9 +5,9 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { systemClock } from '../../src/clock.js'
-import { steadyTime } from '../../src/testing/steady-time.js'
-import type { Clock } from '../../src/clock.js'
+import { systemClock } from '../../src/util/clock.js'
+import { steadyTime } from '../../src/integrations/testing/steady-time.js'
+import type { Clock } from '../../src/util/clock.js'
 import type * as today from '../../src/index.js'
 
 /** The commit of the last release. */

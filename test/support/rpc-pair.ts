@@ -1,12 +1,12 @@
 // RPC layers that reach each other over streams in memory: no libp2p.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Network } from '../../src/peer/network.js'
+import { Network } from '../../src/rpc/network.js'
 import { answersOf } from './answering-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
-import type { Answerers } from '../../src/peer/responder.js'
+import type { Answerers } from '../../src/rpc/responder.js'
 import type { Handlers } from './answering-end.js'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 

@@ -2,9 +2,9 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { createSideDoor } from '../../src/side-door/index.js'
+import { createSideDoor } from '../../src/integrations/http-server/index.js'
 import { testNodes } from './clusters.js'
-import type { SideDoor, SideDoorOptions } from '../../src/side-door/index.js'
+import type { SideDoor, SideDoorOptions } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -5,7 +5,7 @@ import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-ho
 import { W3CTraceContextPropagator } from '@opentelemetry/core'
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
 import { SpanKind } from '@opentelemetry/api'
-import { traceGroupcache } from '../../src/opentelemetry/index.js'
+import { traceGroupcache } from '../../src/integrations/opentelemetry/index.js'
 
 export interface SpanRecord {
   name: string

@@ -12,14 +12,14 @@
 
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { createHash } from 'node:crypto'
-import { HashRing, hash32 } from '../../src/ring/hash-ring.js'
-import { buildStandalone } from '../../src/standalone-node.js'
-import { MemoryNetwork, networkTransport } from '../../src/testing/network.js'
+import { HashRing, hash32 } from '../../src/cluster/ring/hash-ring.js'
+import { buildStandalone } from '../../src/api/standalone-node.js'
+import { MemoryNetwork, networkTransport } from '../../src/integrations/testing/network.js'
 import { seeded } from './seeds.js'
 import { VirtualClock, eventually, sleep } from './virtual-time.js'
 import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/standalone-node.js'
-import type { MemoryHost, WireEnd } from '../../src/testing/network.js'
+import type { StandaloneService } from '../../src/api/standalone-node.js'
+import type { MemoryHost, WireEnd } from '../../src/integrations/testing/network.js'
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }
 /** With `load: undefined` the group has no loader. */

@@ -1,10 +1,10 @@
 // One process of a virtual network: a membership, and the transport it has there.
 
-import { TIMINGS } from '../../src/membership/detector.js'
-import { Membership } from '../../src/membership/membership.js'
-import { Reach } from '../../src/membership/reach.js'
-import type { MemberRecord } from '../../src/membership/member-record.js'
-import type { MembershipParts } from '../../src/membership/membership.js'
+import { TIMINGS } from '../../src/cluster/membership/detector.js'
+import { Membership } from '../../src/cluster/membership/membership.js'
+import { Reach } from '../../src/cluster/membership/reach.js'
+import type { MemberRecord } from '../../src/cluster/membership/member-record.js'
+import type { MembershipParts } from '../../src/cluster/membership/membership.js'
 import type { VirtualNetwork } from './virtual-network.js'
 
 type Transport = MembershipParts['transport']

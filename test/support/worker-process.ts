@@ -1,8 +1,8 @@
 // Real processes for tests: forks worker.ts, calls it over IPC, and leaves none behind.
 
 import { fork, spawn } from 'node:child_process'
-import { systemClock } from '../../src/clock.js'
-import { steadyTime } from '../../src/testing/steady-time.js'
+import { systemClock } from '../../src/util/clock.js'
+import { steadyTime } from '../../src/integrations/testing/steady-time.js'
 import { IpcCalls } from './ipc-calls.js'
 import { argumentsOf, program } from './program.js'
 import type { ChildProcess } from 'node:child_process'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { availableMemory, cgroupLimit } from '../../src/available-memory.js'
-import { NodeMemory } from '../../src/cache/node-memory.js'
+import { availableMemory, cgroupLimit } from '../../src/util/available-memory.js'
+import { NodeMemory } from '../../src/store/node-memory.js'
 
 describe('the memory that a cache may reckon with', () => {
   const MIB = 1024 * 1024

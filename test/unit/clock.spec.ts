@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { systemClock } from '../../src/clock.js'
+import { systemClock } from '../../src/util/clock.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 

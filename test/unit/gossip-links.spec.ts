@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
-import { GossipLinks } from '../../src/libp2p/gossipsub.js'
+import { GossipLinks } from '../../src/transport/gossipsub.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { fakeLog } from '../support/fake-log.js'
 import { FAR, NEAR } from '../support/rpc-pair.js'

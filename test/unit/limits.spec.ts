@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { LeakyCount, putLast } from '../../src/limits.js'
+import { LeakyCount, putLast } from '../../src/util/limits.js'
 
 describe('a count that leaks', () => {
   it('runs off at its rate, to nothing and no further', () => {

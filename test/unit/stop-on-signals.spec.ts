@@ -4,7 +4,7 @@ import { Agent, createServer, request } from 'node:http'
 import { createSecureServer } from 'node:http2'
 import { connect } from 'node:net'
 import { constants } from 'node:os'
-import { stopOnSignals } from '../../src/stop-on-signals.js'
+import { stopOnSignals } from '../../src/api/stop-on-signals.js'
 import { settled } from '../support/fake-clock.js'
 import { patch } from '../support/patch.js'
 import { TimerWatch } from '../support/timers.js'
@@ -86,7 +86,7 @@ describe('stopping on a signal', () => {
       process.emit('SIGUSR2', 'SIGUSR2')
       await settled()
       // others in this process set timers, too
-      const left = (await timers.left()).filter(stack => stack.includes('src/stop-on-signals'))
+      const left = (await timers.left()).filter(stack => stack.includes('src/api/stop-on-signals'))
       expect([killed, left]).to.deep.equal([[['kill', process.pid, 'SIGUSR2']], []])
     } finally {
       timers.end()

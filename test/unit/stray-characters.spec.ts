@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { settingsOf } from '../../src/settings.js'
+import { settingsOf } from '../../src/api/settings.js'
 import { warningsOf } from '../support/warnings.js'
 
 describe('what a file of environment variables leaves in an option', () => {

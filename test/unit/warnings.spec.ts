@@ -1,7 +1,7 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { HandshakeRefusedError, NameTakenError } from '../../src/errors.js'
-import { Warnings } from '../../src/warnings.js'
+import { HandshakeRefusedError, NameTakenError } from '../../src/api/errors.js'
+import { Warnings } from '../../src/observability/warnings.js'
 
 describe('the warnings', () => {
   let said: Array<{ code: string, message: string }>

@@ -1,8 +1,8 @@
 // What an origin's headers say of how long its answer may be kept, and the tags that it names.
 
-import { duration, judge, parseCacheControl } from '../../../src/side-door/freshness.js'
-import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../src/side-door/envelope.js'
-import { tagsOf } from '../../../src/side-door/headers.js'
+import { duration, judge, parseCacheControl } from '../../../src/integrations/http-server/freshness.js'
+import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../src/integrations/http-server/envelope.js'
+import { tagsOf } from '../../../src/integrations/http-server/headers.js'
 import { must, tried } from '../target.js'
 import { control } from './side-door.js'
 import { mutated } from '../mutate.js'

@@ -1,14 +1,14 @@
 // The codecs: bytes that no member of good will wrote, and values that loaders return.
 
-import { bytes, json } from '../../../src/codec/built-in.js'
-import { messagePack } from '../../../src/codec/message-pack.js'
+import { bytes, json } from '../../../src/store/codec/built-in.js'
+import { messagePack } from '../../../src/store/codec/message-pack.js'
 import { encodeForCache, freeze } from '../../support/cached-values.js'
 import { mutated } from '../mutate.js'
 import { Random } from '../random.js'
 import { isSame } from '../same.js'
 import { must, tried } from '../target.js'
 import { aValue, packed } from './valid-values.js'
-import type { Codec } from '../../../src/interface/group.js'
+import type { Codec } from '../../../src/api/types/group.js'
 import type { Target, Verdict } from '../target.js'
 
 const REFUSED = ['CodecError', 'ValueTooLargeError']

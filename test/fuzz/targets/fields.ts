@@ -1,12 +1,12 @@
 // One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way to say a thing.
 
-import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../src/wire/frames.js'
+import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../src/rpc/wire/frames.js'
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
-import { DIGEST, readFrame, writeFrame } from '../../../src/wire/messages.js'
-import type { FrameWriter } from '../../../src/wire/frame-writer.js'
-import type { FrameBody } from '../../../src/wire/messages.js'
+import { DIGEST, readFrame, writeFrame } from '../../../src/rpc/wire/messages.js'
+import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
+import type { FrameBody } from '../../../src/rpc/wire/messages.js'
 import type { Target } from '../target.js'
 
 /** Reads a frame, and returns what writes it. */

@@ -1,7 +1,7 @@
 // A stream of frames of all kinds, cut anywhere, into the reader of frames and what reads each of them.
 
-import { FrameReader } from '../../../src/wire/frame-reader.js'
-import { idOf, typeOf } from '../../../src/wire/frames.js'
+import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
+import { idOf, typeOf } from '../../../src/rpc/wire/frames.js'
 import { allocatedBy } from '../memory.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { VIOLATION, checkRefusal, must } from '../target.js'

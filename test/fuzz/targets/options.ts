@@ -1,13 +1,13 @@
 // Options of a node, of a side door and of the command line that somebody mistyped.
 
-import { run } from '../../../src/cli/run.js'
-import { SERVE_FLAGS, serveOptions } from '../../../src/cli/serve.js'
-import { INIT_OPTIONS, settingsOf } from '../../../src/settings.js'
-import { sideDoorSettings } from '../../../src/side-door/options.js'
+import { run } from '../../../src/integrations/cli/run.js'
+import { SERVE_FLAGS, serveOptions } from '../../../src/integrations/cli/serve.js'
+import { INIT_OPTIONS, settingsOf } from '../../../src/api/settings.js'
+import { sideDoorSettings } from '../../../src/integrations/http-server/options.js'
 import { must, tried, triedLater } from '../target.js'
 import { aValue } from './valid-values.js'
 import { Random } from '../random.js'
-import type { SideDoorOptions } from '../../../src/side-door/index.js'
+import type { SideDoorOptions } from '../../../src/integrations/http-server/index.js'
 import type { Target, Verdict } from '../target.js'
 
 interface Input { kind: 'node' | 'door' | 'flags' | 'argv', seed: number }

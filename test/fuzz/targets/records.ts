@@ -1,9 +1,9 @@
 // Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record then.
 
-import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../src/constants.js'
-import { MAX_INCARNATION, isPresent, saysTheSame, supersedes } from '../../../src/membership/member-record.js'
-import { memberAddresses, parsePeerId } from '../../../src/peer/addresses.js'
-import { decodeRecord, encodeRecord } from '../../../src/peer/member-news.js'
+import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../src/util/constants.js'
+import { MAX_INCARNATION, isPresent, saysTheSame, supersedes } from '../../../src/cluster/membership/member-record.js'
+import { memberAddresses, parsePeerId } from '../../../src/rpc/addresses.js'
+import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
 import { mutated } from '../mutate.js'
 import { must } from '../target.js'
 import { recordText } from './valid-records.js'

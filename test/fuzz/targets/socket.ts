@@ -2,12 +2,12 @@
 
 import { connect } from 'node:net'
 import { createGroupcache } from '../../../src/index.js'
-import { createSideDoor } from '../../../src/side-door/index.js'
+import { createSideDoor } from '../../../src/integrations/http-server/index.js'
 import { cut, mutated } from '../mutate.js'
 import { InvariantError, must } from '../target.js'
 import { anAsk } from './side-door.js'
 import type { StandaloneGroupcache } from '../../../src/index.js'
-import type { SideDoor } from '../../../src/side-door/index.js'
+import type { SideDoor } from '../../../src/integrations/http-server/index.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 

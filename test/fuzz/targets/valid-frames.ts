@@ -1,14 +1,14 @@
 // Frames as they should be, to begin with.
 
-import { FoundWriter } from '../../../src/wire/found-values.js'
-import { FrameWriter } from '../../../src/wire/frame-writer.js'
-import { FrameType, Status } from '../../../src/wire/frames.js'
-import * as messages from '../../../src/wire/messages.js'
-import { DIGEST, MISSED, SET, writeFrame } from '../../../src/wire/messages.js'
-import type { Ask } from '../../../src/wire/ask.js'
-import type { FoundValues } from '../../../src/wire/found-values.js'
-import type { Copied, Copies, Message } from '../../../src/wire/messages.js'
-import type { Announced, Hop, Removal, Replacement } from '../../../src/wire/removal.js'
+import { FoundWriter } from '../../../src/rpc/wire/found-values.js'
+import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
+import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
+import * as messages from '../../../src/rpc/wire/messages.js'
+import { DIGEST, MISSED, SET, writeFrame } from '../../../src/rpc/wire/messages.js'
+import type { Ask } from '../../../src/rpc/wire/ask.js'
+import type { FoundValues } from '../../../src/rpc/wire/found-values.js'
+import type { Copied, Copies, Message } from '../../../src/rpc/wire/messages.js'
+import type { Announced, Hop, Removal, Replacement } from '../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
 
 const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated']

@@ -1,9 +1,9 @@
 // A member that owns keys, and answers those who ask it for them with something else, late, or not at all.
 
-import { FrameReader } from '../../../src/wire/frame-reader.js'
-import { FrameType, idAfter, idOf, readGet, typeOf } from '../../../src/wire/frames.js'
+import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
+import { FrameType, idAfter, idOf, readGet, typeOf } from '../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
-import { CATCH_UP, DIGEST, MISSED, writeFrame } from '../../../src/wire/messages.js'
+import { CATCH_UP, DIGEST, MISSED, writeFrame } from '../../../src/rpc/wire/messages.js'
 import type { Stream } from '@libp2p/interface'
 import type { Attack } from '../attack.js'
 

@@ -2,12 +2,12 @@
 
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { MAX_MEMBERS } from '../../../src/constants.js'
-import { encodeRecord } from '../../../src/peer/member-news.js'
+import { MAX_MEMBERS } from '../../../src/util/constants.js'
+import { encodeRecord } from '../../../src/rpc/member-news.js'
 import { MIB } from '../frames.js'
 import { CLUSTER } from '../values.js'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { Attack, Target } from '../attack.js'
 
 /** What this node would say of itself. */

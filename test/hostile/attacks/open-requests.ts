@@ -1,6 +1,6 @@
 // Requests that stay open: of keys whose load never ends, with short keys and with the longest.
 
-import { MAX_KEY_BYTES } from '../../../src/constants.js'
+import { MAX_KEY_BYTES } from '../../../src/util/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
 import { GROUP } from '../values.js'
 import type { Attack } from '../attack.js'

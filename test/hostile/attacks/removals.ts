@@ -1,11 +1,11 @@
 // Removals without end: each has to be told to all members. Of one key, of all, and of as many of the longest keys as a frame takes.
 
-import { MAX_KEY_BYTES } from '../../../src/constants.js'
+import { MAX_KEY_BYTES } from '../../../src/util/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
 import { GROUP } from '../values.js'
-import { FORGET, REMOVE, writeFrame } from '../../../src/wire/messages.js'
+import { FORGET, REMOVE, writeFrame } from '../../../src/rpc/wire/messages.js'
 import type { Attack } from '../attack.js'
-import type { FrameWriter } from '../../../src/wire/frame-writer.js'
+import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 
 const LONGEST = Array.from({ length: 1_000 }, (_, i) => `${i}-`.padEnd(MAX_KEY_BYTES, 'x'))
 const newTicket = (): number => Math.floor(Math.random() * 2 ** 53)

@@ -1,10 +1,10 @@
 // Small requests that cost the victim more than the attacker: cancellations, catch-ups, probes of others, pings.
 
-import { FrameType } from '../../../src/wire/frames.js'
+import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
-import { CATCH_UP, PING, PROBE, writeFrame } from '../../../src/wire/messages.js'
+import { CATCH_UP, PING, PROBE, writeFrame } from '../../../src/rpc/wire/messages.js'
 import type { Attack } from '../attack.js'
-import type { FrameWriter } from '../../../src/wire/frame-writer.js'
+import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 
 const storm = (name: string, batch: number, write: (frames: FrameWriter, id: number) => void): Attack => ({
   name,

@@ -1,6 +1,6 @@
 // Frames of 64 MiB that come in parts, of which the last ones never come; on more streams than there may be.
 
-import { MAX_FRAME_BYTES, PIECE_BYTES } from '../../../src/wire/frames.js'
+import { MAX_FRAME_BYTES, PIECE_BYTES } from '../../../src/rpc/wire/frames.js'
 import { MIB, rawFrame, send } from '../frames.js'
 import type { Attack } from '../attack.js'
 

@@ -2,7 +2,7 @@
 
 import { WarmCluster } from './warm-cluster.js'
 import { CALM } from './weather.js'
-import type { Timing } from '../../../src/interface/groupcache.js'
+import type { Timing } from '../../../src/api/types/groupcache.js'
 import type { Traffic } from './network.js'
 import type { Weather } from './weather.js'
 

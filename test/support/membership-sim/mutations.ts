@@ -1,12 +1,12 @@
 // Each mutation takes one safeguard out of the membership, and names the scenario that fails without it.
 
-import { AwakeTime, ProbeOrder } from '../../../src/membership/detector.js'
-import { Membership } from '../../../src/membership/membership.js'
-import { Suspicions, Verdicts } from '../../../src/membership/verdicts.js'
-import { Timers } from '../../../src/membership/surroundings.js'
+import { AwakeTime, ProbeOrder } from '../../../src/cluster/membership/detector.js'
+import { Membership } from '../../../src/cluster/membership/membership.js'
+import { Suspicions, Verdicts } from '../../../src/cluster/membership/verdicts.js'
+import { Timers } from '../../../src/cluster/membership/surroundings.js'
 import { all, nothing, patch } from '../patch.js'
 import * as scenarios from './scenarios.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { Scenario } from './scenario.js'
 
 export interface Mutation {

@@ -1,6 +1,6 @@
 // The monotonic clock of one process. It may jump forward, or stand still while its host is suspended.
 
-import type { Clock, Timer } from '../../../src/clock.js'
+import type { Clock, Timer } from '../../../src/util/clock.js'
 import type { Host, Scheduler } from '../sim/sim-clock.js'
 
 interface ProcessTimer extends Timer {

@@ -1,9 +1,9 @@
 // The transport of one process: what its membership rules see of the network.
 
-import { Reach } from '../../../src/membership/reach.js'
+import { Reach } from '../../../src/cluster/membership/reach.js'
 import { hostOf } from './sim-process.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/membership/surroundings.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { MembershipTransport } from '../../../src/cluster/membership/surroundings.js'
 import type { End } from './connections.js'
 import type { Network } from './network.js'
 import type { SimProcess } from './sim-process.js'

@@ -3,7 +3,7 @@
 import { Network } from './network.js'
 import { addressOf, lineOf } from './sim-process.js'
 import { CALM } from './weather.js'
-import { TIMINGS } from '../../../src/membership/detector.js'
+import { TIMINGS } from '../../../src/cluster/membership/detector.js'
 import type { SimProcess } from './sim-process.js'
 import type { Weather } from './weather.js'
 

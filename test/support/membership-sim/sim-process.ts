@@ -1,10 +1,10 @@
 // One process: a real membership, with a simulated network around it.
 
-import { Membership } from '../../../src/membership/membership.js'
+import { Membership } from '../../../src/cluster/membership/membership.js'
 import { ProcessClock } from './process-clock.js'
 import { ProcessTransport } from './process-transport.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Timing } from '../../../src/interface/groupcache.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { Timing } from '../../../src/api/types/groupcache.js'
 import type { Cause, Host } from '../sim/sim-clock.js'
 import type { End } from './connections.js'
 import type { Message } from './gossip.js'

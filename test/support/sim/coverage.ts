@@ -1,6 +1,6 @@
 // Whom a removal covers: those of whom the remover may expect that they do not answer with what was removed.
 
-import { DEFAULT_RPC_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/constants.js'
+import { DEFAULT_RPC_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
 import type { Change } from './operations.js'
 import type { SimNetwork } from './sim-network.js'
 import type { SimNode } from './sim-node.js'

@@ -1,6 +1,6 @@
 // Breaks the streams between two members at a chosen point of an exchange.
 
-import { ConnectionLostError } from '../../../src/errors.js'
+import { ConnectionLostError } from '../../../src/api/errors.js'
 import type { SimNode } from './sim-node.js'
 
 /** How many messages of each kind are still to be lost. */

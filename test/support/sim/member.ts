@@ -1,12 +1,12 @@
-// Assembles a member from the product's parts as src/groupcache.ts does, with the simulated network in place of libp2p.
+// Assembles a member from the product's parts as src/api/groupcache.ts does, with the simulated network in place of libp2p.
 
-import { DEFAULT_FORMAT } from '../../../src/constants.js'
+import { DEFAULT_FORMAT } from '../../../src/util/constants.js'
 import {
   CacheGroup, GroupHandle, Membership, RingCore, groupSettings, tellGroups, valuesOfMember
 } from './internals.js'
 import { peerIdOf } from './sim-transport.js'
-import type { GroupOptions } from '../../../src/interface/group.js'
-import type { HandOverProgress, Timing } from '../../../src/interface/groupcache.js'
+import type { GroupOptions } from '../../../src/api/types/group.js'
+import type { HandOverProgress, Timing } from '../../../src/api/types/groupcache.js'
 import type { KeptValues, MemberRecord } from './internals.js'
 import type { SimMachine } from './sim-machine.js'
 import type { SimNode } from './sim-node.js'

@@ -1,9 +1,9 @@
 // What outlives the processes of a simulated machine: the files in a folder, and two clocks, of which one may be set and the other begins anew with the machine.
 
-import { pause } from '../../../src/clock.js'
+import { pause } from '../../../src/util/clock.js'
 import { MemoryStorage } from '../memory-storage.js'
-import type { Moment } from '../../../src/folder/lives.js'
-import type { Storage } from '../../../src/folder/sealed-file.js'
+import type { Moment } from '../../../src/transfer/folder/lives.js'
+import type { Storage } from '../../../src/transfer/folder/sealed-file.js'
 import type { SimClock } from './sim-clock.js'
 
 export class SimMachine {

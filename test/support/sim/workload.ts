@@ -2,13 +2,13 @@
 
 import { EVERY_GROUP } from './internals.js'
 import { tagOf } from './origin.js'
-import { abortReason } from '../../../src/flight/abort-signal.js'
+import { abortReason } from '../../../src/util/abort-signal.js'
 import type { Checker } from './checker.js'
 import type { Origin, Source, Versioned } from './origin.js'
 import type { Makers, Plan } from './plan.js'
 import type { SimNetwork } from './sim-network.js'
 import type { SimNode } from './sim-node.js'
-import type { GetOptions } from '../../../src/interface/group.js'
+import type { GetOptions } from '../../../src/api/types/group.js'
 import type { Get } from './operations.js'
 
 export interface WorkloadInit {

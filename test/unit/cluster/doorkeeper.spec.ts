@@ -5,9 +5,9 @@ import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { Doorkeeper } from '../../../src/cluster/doorkeeper.js'
-import { hangUp } from '../../../src/libp2p/yamux.js'
+import { hangUp } from '../../../src/transport/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
-import type { Peer } from '../../../src/peer/network.js'
+import type { Peer } from '../../../src/rpc/network.js'
 import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'
 
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { applicationOf } from '../../../src/cluster/applications.js'
 import { tellGroups } from '../../../src/cluster/group-holders.js'
 import { View } from '../../../src/cluster/view.js'
-import { MAX_RECORD_BYTES } from '../../../src/constants.js'
-import { decodeRecord, encodeRecord } from '../../../src/peer/member-news.js'
+import { MAX_RECORD_BYTES } from '../../../src/util/constants.js'
+import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'
-import type { GroupTerms } from '../../../src/group/peers.js'
+import type { GroupTerms } from '../../../src/read/peers.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`)
 const ownersIn = (view: View, group?: string): string[] => [...new Set(KEYS.map(key => view.owner(key, group) ?? 'nobody'))].sort()

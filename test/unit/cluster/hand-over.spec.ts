@@ -1,16 +1,16 @@
 import { expect } from 'chai'
-import { Replicator } from '../../../src/cluster/replicator.js'
+import { Replicator } from '../../../src/transfer/replicator.js'
 import { handOver as leave } from '../../../src/cluster/ring-core.js'
-import { HAND_OVER_DELAY, TAKE_OVER_WINDOW } from '../../../src/constants.js'
-import { GroupNotFoundError } from '../../../src/errors.js'
-import { Lease } from '../../../src/cache/lease.js'
+import { HAND_OVER_DELAY, TAKE_OVER_WINDOW } from '../../../src/util/constants.js'
+import { GroupNotFoundError } from '../../../src/api/errors.js'
+import { Lease } from '../../../src/store/lease.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
-import type { HandOverLimits, ReplicatorInit } from '../../../src/cluster/replicator.js'
+import type { HandOverLimits, ReplicatorInit } from '../../../src/transfer/replicator.js'
 import type { Departing } from '../../../src/cluster/ring-core.js'
 import type { HandOverProgress } from '../../../src/index.js'
-import type { Copied, Copies } from '../../../src/wire/messages.js'
-import type { CacheGroup } from '../../../src/group/cache-group.js'
+import type { Copied, Copies } from '../../../src/rpc/wire/messages.js'
+import type { CacheGroup } from '../../../src/read/cache-group.js'
 
 /** For each key, whether the member has taken it; undefined = the member lacks the group. */
 type Taken = readonly boolean[] | undefined

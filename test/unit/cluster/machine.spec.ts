@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { thisMachine } from '../../../src/cluster/machine.js'
-import { readSystemFile } from '../../../src/system-file.js'
+import { readSystemFile } from '../../../src/util/system-file.js'
 
 describe('the name of a machine', () => {
   it('is the same for all processes that share a kernel, another one elsewhere, and does not tell its id', () => {

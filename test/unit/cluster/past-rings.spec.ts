@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { PastRings } from '../../../src/cluster/past-rings.js'
-import { LEASE, MAX_PAST_RINGS, MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../../src/constants.js'
+import { PastRings } from '../../../src/transfer/past-rings.js'
+import { LEASE, MAX_PAST_RINGS, MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { A, B, C, D, keyRanked, record, viewOf } from './view-fixture.js'
 import { View } from '../../../src/cluster/view.js'

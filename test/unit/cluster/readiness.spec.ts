@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NameTakenError } from '../../../src/errors.js'
+import { NameTakenError } from '../../../src/api/errors.js'
 import { Readiness, Search } from '../../../src/cluster/readiness.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { FakeClock, settled } from '../../support/fake-clock.js'

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { Recipient } from '../../../src/cluster/recipient.js'
+import { Recipient } from '../../../src/transfer/recipient.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
-import type { RecipientInit } from '../../../src/cluster/recipient.js'
-import type { Copied, Copies } from '../../../src/wire/messages.js'
+import type { RecipientInit } from '../../../src/transfer/recipient.js'
+import type { Copied, Copies } from '../../../src/rpc/wire/messages.js'
 
 describe('a member that is sent values', () => {
   for (const callback of ['onCopied', 'onReturned', 'onLost'] as const) {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Roster } from '../../../src/cluster/roster.js'
-import { MAX_MEMBERS } from '../../../src/constants.js'
+import { MAX_MEMBERS } from '../../../src/util/constants.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { A, B, C, record } from './view-fixture.js'
 import { tellGroups } from '../../../src/cluster/group-holders.js'

@@ -1,14 +1,14 @@
 import { expect } from 'chai'
-import { pause, within } from '../../../src/clock.js'
-import { Succession } from '../../../src/cluster/succession.js'
+import { pause, within } from '../../../src/util/clock.js'
+import { Succession } from '../../../src/transfer/succession.js'
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, D, record, viewOf } from './view-fixture.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { RingPlace, SuccessionInit } from '../../../src/cluster/succession.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { RingPlace, SuccessionInit } from '../../../src/transfer/succession.js'
 import type { View } from '../../../src/cluster/view.js'
-import type { ClusterAge } from '../../../src/wire/messages.js'
+import type { ClusterAge } from '../../../src/rpc/wire/messages.js'
 
 interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPlace[], peers: { standstill: number } }
 

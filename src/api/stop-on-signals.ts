@@ -1,0 +1,100 @@
+// An optional helper that stops a node when the process gets a termination signal.
+
+import { constants } from 'node:os'
+import { warningOf } from './errors.js'
+import { ofProcess } from '../util/of-process.js'
+import { endServer, stopOptions } from './web-server.js'
+import type { StopOptions } from './web-server.js'
+
+const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
+
+/** Milliseconds. */
+const SAME_SIGNAL = 1_000
+const IGNORED_AFTER = 100
+/** Process-wide state: the listeners that stopOnSignals added, to tell them from other listeners, and how many nodes are stopping. */
+const all = ofProcess('signals', () => ({ listeners: new WeakSet<object>(), stopping: 0 }))
+
+export interface Stoppable {
+  stop (): Promise<void>
+  /** The part of stopping that can run while the web server still answers requests. */
+  handOver? (): Promise<void>
+}
+
+/**
+ * Stops a node when this process is told to end: the node hands over its values and says goodbye. Then the process ends by
+ * that signal, unless others listen for it. Another Ctrl-C, a second or more after the first, ends it at once.
+ *
+ * ```ts
+ * const cache = await createGroupcache()
+ * stopOnSignals(cache, { server: app.listen(3000) })
+ * ```
+ *
+ * Give the process as long as `handOver.timeout` and a little more: Kubernetes waits for 30 s, PM2 for 1.6 s (`kill_timeout`).
+ *
+ * @param options - the options, or just the list of signals
+ * @throws InvalidParametersError for a wrong option
+ * @returns a function that removes the signal listeners
+ */
+export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
+  const { signals = SIGNALS, ...ending } = stopOptions(options)
+  const listenNoMore = (): void => { for (const signal of signals) process.off(signal, onSignal) }
+  const onSignal = stopListener(signal => {
+    // counted now, because other listeners may have been added with `once`
+    const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
+    all.stopping++
+    const stopping = ending.server === undefined ? node.stop() : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
+    stopping.catch((err: unknown) => { process.emitWarning(`the node could not be stopped: ${String(err)}`, warningOf('GROUPCACHE_STOP_FAILED')) }).finally(() => {
+      listenNoMore()
+      // of several nodes the last one to stop ends the process
+      if (--all.stopping === 0) endBy(signal, !hasOthers)
+    })
+  }, signal => {
+    listenNoMore()
+    endBy(signal)
+  })
+  all.listeners.add(onSignal)
+  // prepended, so that the other listeners are still registered when onSignal counts them
+  for (const signal of signals) process.prependListener(signal, onSignal)
+  return listenNoMore
+}
+
+/**
+ * Creates a listener that calls `stop` for the first signal, and `force` for a Ctrl-C a second or more later.
+ * Other repeated signals may be duplicates: a terminal signals all of its programs, npm passes the signal on, and
+ * nodemon sends it twice. Supervisors that do not want to wait send SIGKILL.
+ */
+export function stopListener (stop: NodeJS.SignalsListener, force: NodeJS.SignalsListener): NodeJS.SignalsListener {
+  let firstAt: number | undefined
+  return signal => {
+    if (firstAt === undefined) {
+      firstAt = performance.now()
+      stop(signal)
+    } else if (signal === 'SIGINT' && performance.now() >= firstAt + SAME_SIGNAL) {
+      force(signal)
+    }
+  }
+}
+
+/** Where versions 4 and 3 of signal-exit count their listeners. Each version reads this of the others. */
+const signalExit = globalThis as Record<symbol, { count: number } | undefined> & {
+  process: { __signal_exit_emitter__?: { count: number } }
+}
+
+/** Whether one of these listeners handles the signal. Those of signal-exit do nothing while anyone else listens. */
+function hasHandler (listeners: readonly unknown[]): boolean {
+  const [v4, v3] = [signalExit[Symbol.for('signal-exit emitter')], signalExit.process.__signal_exit_emitter__]
+  return listeners.length > (v4?.count ?? 0) + (v3?.count ?? 0)
+}
+
+/**
+ * Ends the process by a signal, unless the application handles that signal.
+ *
+ * @param mayExit - whether to exit if the signal has no effect, as in the first process of a container
+ */
+export function endBy (signal: NodeJS.Signals, mayExit = true): void {
+  if (hasHandler(process.listeners(signal))) return
+  // signal-exit now runs its callbacks and raises the signal itself, unless a callback takes over by returning true
+  if (process.emit(signal, signal) && process.pid !== 1) return
+  process.kill(process.pid, signal)
+  if (mayExit) setTimeout(() => { process.exit(128 + constants.signals[signal]) }, IGNORED_AFTER)
+}

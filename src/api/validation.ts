@@ -1,0 +1,156 @@
+// Options are checked once, where they come in; a message names the option, what was expected and what came.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { isIP } from 'node:net'
+import { MAX_HOSTNAME, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
+import { show } from './errors.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../util/units.js'
+import type { Units } from '../util/units.js'
+
+/** @throws InvalidParametersError */
+export function refuse (what: string, expected: string, value: unknown): never {
+  throw new InvalidParametersError(`${what}: expected ${expected}, got ${show(value)}`)
+}
+
+/** An options object that may be missing; unknown names are refused, because they are most often typing errors. */
+export function optionsObject<T extends object> (what: string, value: unknown, known: ReadonlyArray<keyof T & string>): T {
+  if (value === undefined) return {} as T
+  if (isSignal(value)) refuse(what, 'an object of options, such as { signal }', value)
+  for (const name of Object.keys(objectOption(what, value))) {
+    if (!(known as readonly string[]).includes(name)) refuse(what, `options among ${known.join(', ')}`, name)
+  }
+  return value as T
+}
+
+export function objectOption (what: string, value: unknown): object {
+  if (value === null || typeof value !== 'object' || Array.isArray(value)) refuse(what, 'an object', value)
+  return value
+}
+
+/** Accepts any AbortSignal: there are other implementations than Node's. */
+export function signalOption (what: string, value: unknown): AbortSignal | undefined {
+  if (value === undefined) return undefined
+  if (!isSignal(value)) refuse(what, 'an AbortSignal', value)
+  return value
+}
+
+function isSignal (value: unknown): value is AbortSignal {
+  if (value === null || typeof value !== 'object' || !('aborted' in value && 'addEventListener' in value)) return false
+  return typeof value.aborted === 'boolean' && typeof value.addEventListener === 'function'
+}
+
+interface NumberRange {
+  /** The result if the option is undefined. */
+  fallback: number
+  min: number
+  max?: number
+  integer?: boolean
+}
+
+/** A number from `min` to `max`. @param units - with these, the option may also be a string that ends with a unit */
+export function numberOption (what: string, value: unknown, range: NumberRange, units?: Units): number {
+  const { fallback, min, max = Number.MAX_SAFE_INTEGER, integer = false } = range
+  if (value === undefined) return fallback
+  const number = typeof value === 'string' && units !== undefined ? quantity(what, value, units) : value
+  const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
+  if (!fits) refuse(what, `${integer ? 'a whole number' : 'a number'} from ${min} ${max === Infinity ? 'on' : `to ${max}`}`, value)
+  return number
+}
+
+/** A string without a unit is refused: "300" could mean seconds as well as milliseconds. */
+function quantity (what: string, text: string, units: Units): number {
+  const examples = units === SIZE_UNITS ? '"200MB" or "10 MiB"' : '"500ms", "30s", "5m", "2h" or "1d"'
+  return parseQuantity(text, units) ?? refuse(what, `a number, or a string with a unit such as ${examples}`, text)
+}
+
+/** A number of bytes. */
+export function sizeOption (what: string, value: unknown, range: NumberRange): number {
+  return numberOption(what, value, { integer: true, ...range }, SIZE_UNITS)
+}
+
+/** A duration for a timer. Node's timers fire at once past 2³¹−1 ms. */
+export function durationOption (what: string, value: unknown, fallback: number, min = 1): number {
+  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, DURATION_UNITS)
+}
+
+export function portOption (what: string, value: unknown): number {
+  if (!Number.isInteger(value) || (value as number) < 1 || (value as number) > MAX_PORT) refuse(what, `a whole number from 1 to ${MAX_PORT}`, value)
+  return value as number
+}
+
+/** A DNS name, with or without a dot at its end, `_service._proto.` at its beginning; or an IP address. */
+export function hostnameOption (what: string, value: unknown): string {
+  const expected = 'a DNS name such as cache.default.svc.cluster.local or _groupcache._tcp.cache.default.svc.cluster.local'
+  if (typeof value !== 'string') refuse(what, expected, value)
+  if (isIP(value) !== 0) return value
+  const labels = value.replace(/\.$/, '').split('.')
+  const isName = value.length <= MAX_HOSTNAME && labels.every(label => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))
+  const isService = labels.length > 2 && labels[1]?.startsWith('_') === true
+  if (!isName || (value.startsWith('_') && !isService)) refuse(what, expected, value)
+  return value
+}
+
+/** How long a value lives: any number of milliseconds from 0 on, Infinity included. No timer is set for it. */
+export function lifetime (what: string, value: unknown): number {
+  if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
+  if (typeof value !== 'number' || !(value >= 0)) refuse(what, 'a number from 0 on', value)
+  return value
+}
+
+export function lifetimeOption (what: string, value: unknown, fallback: number): number {
+  return value === undefined ? fallback : lifetime(what, value)
+}
+
+/** Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates. */
+export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS): string[] {
+  if (value === undefined) return []
+  if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
+  // not map(), which skips the holes of a sparse array
+  const tags = [...new Set(Array.from(value, tag => tagOption(`a tag in ${what}`, tag)))]
+  if (tags.length > max) refuse(what, `at most ${max} tags`, value)
+  return tags
+}
+
+export function tagOption (what: string, value: unknown): string {
+  return shortText(what, value, MAX_TAG_BYTES)
+}
+
+function shortText (what: string, value: unknown, maxBytes: number): string {
+  if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > maxBytes) {
+    refuse(what, `a well-formed string of 1 to ${maxBytes} bytes`, value)
+  }
+  return value
+}
+
+export function booleanOption (what: string, value: unknown, fallback: boolean, expected = 'true or false'): boolean {
+  if (value === undefined) return fallback
+  if (typeof value !== 'boolean') refuse(what, expected, value)
+  return value
+}
+
+/** Drops the options that are undefined, so that they override nothing when the object is spread over other options. */
+export function defined<T extends object> (options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as { [K in keyof T]: Exclude<T[K], undefined> }
+}
+
+export function functionOption<F> (what: string, value: F): F {
+  if (typeof value !== 'function') refuse(what, 'a function', value)
+  return value
+}
+
+/** A function that is a member of an options object, bound to it, because it may be a method. */
+export function methodOption<T extends object, N extends keyof T & string> (holder: T, name: N, what: string = name): T[N] {
+  const method = functionOption(what, holder[name]) as (this: T, ...args: never[]) => unknown
+  return method.bind(holder) as T[N]
+}
+
+export function oneOf<T extends string> (what: string, value: unknown, choices: readonly T[], fallback: T): T {
+  if (value === undefined) return fallback
+  if (!choices.includes(value as T)) refuse(what, choices.map(choice => JSON.stringify(choice)).join(' or '), value)
+  return value as T
+}
+
+/** A name that is sent to other members: not empty, well-formed, at most 255 bytes of UTF-8. */
+export function nameOption (what: string, value: unknown): string {
+  return shortText(what, value, MAX_NAME_BYTES)
+}

@@ -1,0 +1,322 @@
+// The store interface of Keyv, backed by a group of the cluster.
+
+import { LRUCache } from 'lru-cache'
+import { EventEmitter } from 'node:events'
+import { show, warningOf } from '../../api/errors.js'
+import { ofProcess } from '../../util/of-process.js'
+import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
+import type { Claim, Group, GroupOptions } from '../../api/types/group.js'
+import type { Groupcache } from '../../api/types/groupcache.js'
+
+/** Milliseconds that others wait for a value that cache-manager makes, or LONGER times its last duration if that is more. The store is not told when the function fails. */
+const MAKING = 5_000
+const LONGER = 2
+/** Milliseconds for which this process does not wait again for a value that was not made in time. */
+const PAUSE = 60_000
+/** Milliseconds for `wrap()` of this module to make a value. */
+export const MAX_MAKING = 600_000
+/** The most keys for which this process holds claims, and whose durations it remembers. */
+const MAX_CLAIMS = 1_000
+/** How many keys an iterator reads at a time. */
+const PAGE = 100
+const MAX_TAG_LENGTH = 255
+/** Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time since 1970. */
+const EARLIEST_DATE = 1e12
+
+export interface KeyvGroupcacheOptions extends Pick<GroupOptions<unknown>, 'maxBytes' | 'maxValueBytes' | 'hot' | 'copies'> {
+  /** Name of the group. Stores with the same name share their values. @default 'keyv' */
+  group?: string | undefined
+}
+
+/** The groups, by cache and name: several stores, each with its namespace, share one group. */
+const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
+
+/** All stores of this process, also those of other copies of this package. */
+const stores = ofProcess('keyv instances', () => new WeakSet())
+
+export function isStore (value: unknown): value is KeyvGroupcache {
+  return typeof value === 'object' && value !== null && stores.has(value)
+}
+
+/** An entry of `setMany`: with the `ttl` of Keyv 5, or the `expires` of Keyv 6. */
+export interface KeyvEntry { key: string, value: unknown, ttl?: number | undefined, expires?: number | undefined }
+
+interface Making {
+  readonly claim: Claim<unknown>
+  readonly since: number
+  readonly timer?: NodeJS.Timeout
+  /** False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for cache-manager, which does not tell. */
+  isMade?: boolean
+}
+
+/** A value that `wrap()` of this module makes. */
+export interface Begun {
+  /** To be called before the value is set. @returns false when this process has set another one meanwhile */
+  made (): boolean
+  end (): void
+}
+
+/**
+ * `new Keyv({ store: new KeyvGroupcache(cache) })`: a store for each Keyv. Errors reach `keyv.on('error')`.
+ *
+ * The function of cache-manager's `wrap()` runs in one process, and the others wait for its value.
+ */
+export class KeyvGroupcache extends EventEmitter {
+  /** Keyv 5 has an iterator only for the stores that it knows by name. */
+  readonly opts = { dialect: 'redis' }
+  readonly #group: Group<unknown, undefined>
+  /** The namespaces of the Keyvs that use this store. */
+  #namespaces: Array<string | undefined> = []
+  /** A Keyv has taken the store, and is about to set its namespace. */
+  #isTaken = false
+  readonly #claims = new Map<string, Making>()
+  /** Milliseconds that making each key's value took last time. */
+  readonly #took = new LRUCache<string, number>({ max: MAX_CLAIMS })
+  /** When this process began to make the values whose claims it has given up. */
+  readonly #late = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_MAKING })
+  /** Keys whose values were not made in time. */
+  readonly #inVain = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: PAUSE })
+  #isForKeyv6 = false
+  /** `clear()` has warned that it empties several namespaces. */
+  #isWarned = false
+
+  /** @throws DuplicateGroupError when the application has a group of this name */
+  constructor (cache: Pick<Groupcache, 'group'>, { group: name = 'keyv', ...options }: KeyvGroupcacheOptions = {}) {
+    super()
+    stores.add(this)
+    const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
+    groups.set(cache, known)
+    this.#group = known.get(name) ?? cache.group<unknown>(name, { loadTimeout: MAX_MAKING, ...options })
+    known.set(name, this.#group)
+  }
+
+  /** Only Keyv 6 reads this, when it is given the store. It then treats the store as one written for Keyv 6. */
+  get capabilities (): { expires: true } {
+    this.#isForKeyv6 = true
+    return { expires: true }
+  }
+
+  /** Each Keyv first listens for its store's errors, so this shows that another Keyv has taken the store. */
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as in EventEmitter
+  override on (event: string | symbol, listener: (...args: any[]) => void): this {
+    if (event === 'error') this.#isTaken = true
+    return super.on(event, listener)
+  }
+
+  get namespace (): string | undefined {
+    return this.#namespaces.at(-1)
+  }
+
+  /** Set by Keyv. Keyv 6 does not put its namespace into keys, so several Keyvs 6 that share a store all get the namespace of the last one. */
+  set namespace (namespace: string | undefined) {
+    // a Keyv may change its own namespace
+    if (!this.#isTaken && this.#namespaces.length === 1) this.#namespaces = []
+    this.#isTaken = false
+    if (this.#namespaces.includes(namespace)) return
+    if (this.#isForKeyv6 && this.#namespaces.length > 0) {
+      process.emitWarning(`several Keyvs share a store, and so the namespace ${show(namespace)}: give each Keyv a new KeyvGroupcache(cache)`, warningOf('GROUPCACHE_SHARED_STORE'))
+      this.#namespaces = []
+    }
+    this.#namespaces.push(namespace)
+  }
+
+  /** The group of the store, for `wrap()` of this module. */
+  get group (): Group<unknown, undefined> {
+    return this.#group
+  }
+
+  async get (key: string): Promise<unknown> {
+    return await this.#telling(async () => {
+      const id = this.#id(key)
+      const isOwner = this.#group.owner(id).self
+      const isNear = isOwner && this.#group.peek(id) !== undefined
+      // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+      const isMade = !isNear && !this.#isForKeyv6 && isForWrap(this.get)
+      const found = await this.#group.get(id) ?? (isMade ? await this.#claim(id) : undefined)
+      // the key's owner should renew the value, so other members see more time left
+      return isMade && !isOwner && found !== undefined ? withMoreTime(found) : found
+    })
+  }
+
+  /** @returns nothing when this process is to make the value, or nobody has in time */
+  async #claim (id: string): Promise<unknown> {
+    const making = this.#claims.get(id)
+    // cache-manager looks for the value again, so its last attempt did not make it
+    if (making?.timer !== undefined) this.#giveUp(id)
+    this.#late.delete(id)
+    if (making?.isMade !== undefined || this.#inVain.has(id) || this.#claims.size >= MAX_CLAIMS) return undefined
+    const timeout = Math.min(MAX_MAKING, Math.max(MAKING, LONGER * (this.#took.get(id) ?? 0)))
+    let found
+    try {
+      found = await this.#group.claim(id, { timeout })
+    } catch (err) {
+      if ((err as Error).name !== 'TimeoutError') throw err
+      this.#inVain.set(id, true)
+      return undefined
+    }
+    if ('value' in found) return found.value
+    const timer = setTimeout(() => { this.#giveUp(id) }, timeout).unref()
+    this.#claims.set(id, { claim: found, since: performance.now(), timer })
+    return undefined
+  }
+
+  /**
+   * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody removes or sets the key meanwhile.
+   *
+   * @returns nothing when there is a value
+   * @internal
+   */
+  async begin (key: string): Promise<Begun | undefined> {
+    const { namespace } = this
+    const id = this.#id(this.#isForKeyv6 || namespace === undefined || namespace === '' || key.startsWith(`${namespace}:`) ? key : `${namespace}:${key}`)
+    const claim = await this.#group.claim(id)
+    if ('value' in claim) return undefined
+    const making: Making = { claim, since: performance.now(), isMade: false }
+    this.#claims.set(id, making)
+    const isUntouched = (): boolean => this.#claims.get(id) === making
+    return {
+      made: () => {
+        making.isMade = true
+        return isUntouched()
+      },
+      end: () => {
+        if (isUntouched()) this.#claims.delete(id)
+        claim.release()
+      }
+    }
+  }
+
+  #giveUp (id: string): void {
+    this.#inVain.set(id, true)
+    const making = this.#take(id)
+    if (making === undefined) return
+    this.#late.set(id, making.since)
+    making.claim.release()
+  }
+
+  /** Emits the error of a failed read, because Keyv 5 does not report it. */
+  async #telling<T> (read: () => Promise<T>): Promise<T> {
+    try {
+      return await read()
+    } catch (err) {
+      if (!this.#isForKeyv6 && this.listenerCount('error') > 0) this.emit('error', err)
+      throw err
+    }
+  }
+
+  async getMany (keys: string[]): Promise<unknown[]> {
+    return await this.#telling(() => this.#group.getMany(keys.map(key => this.#id(key))))
+  }
+
+  /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
+  async set (key: string, value: unknown, end?: number): Promise<boolean> {
+    const id = this.#id(key)
+    // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the older value of `wrap()` is dropped
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+    const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
+    const making = isOther ? undefined : this.#take(id)
+    const since = making?.since ?? this.#late.get(id)
+    const ttl = end === undefined || end < EARLIEST_DATE ? end : Math.max(0, end - Date.now())
+    const options = { tags: tagsOf(this.#namespaceOf(key)), ...(ttl === undefined ? {} : { ttl }) }
+    this.#inVain.delete(id)
+    this.#late.delete(id)
+    if (since !== undefined) this.#took.set(id, performance.now() - since)
+    // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
+    if (making !== undefined && making.isMade !== false) await making.claim.set(value, options)
+    else await this.#group.set(id, value, options)
+    return true
+  }
+
+  async setMany (entries: KeyvEntry[]): Promise<boolean[]> {
+    return await Promise.all(entries.map(({ key, value, ttl, expires }) => this.set(key, value, ttl ?? expires)))
+  }
+
+  /** @returns whether there was a value */
+  async delete (key: string): Promise<boolean> {
+    const [wasThere] = await this.#delete([key])
+    return wasThere === true
+  }
+
+  /** @returns whether any of the keys had a value; for Keyv 6, one answer per key */
+  async deleteMany (keys: string[]): Promise<boolean | boolean[]> {
+    const wereThere = await this.#delete(keys)
+    return this.#isForKeyv6 ? wereThere : wereThere.includes(true)
+  }
+
+  async #delete (keys: string[]): Promise<boolean[]> {
+    const ids = keys.map(key => this.#id(key))
+    const wereThere = await Promise.all(ids.map(id => this.#group.has(id)))
+    await this.#group.removeMany(ids)
+    return wereThere
+  }
+
+  async has (key: string): Promise<boolean> {
+    return await this.#telling(() => this.#group.has(this.#id(key)))
+  }
+
+  async hasMany (keys: string[]): Promise<boolean[]> {
+    return await Promise.all(keys.map(key => this.has(key)))
+  }
+
+  /** Removes the values of the namespace, or all values if there is no namespace. If Keyvs share the store, it cannot tell which one calls: it clears all their namespaces, and warns. */
+  async clear (): Promise<void> {
+    if (this.#namespaces.length > 1 && !this.#isWarned) {
+      this.#isWarned = true
+      const names = this.#namespaces.map(namespace => show(namespace)).join(', ')
+      process.emitWarning(`several Keyvs share a store, and so the namespaces ${names} are all cleared: give each Keyv a new KeyvGroupcache(cache)`, warningOf('GROUPCACHE_SHARED_STORE'))
+    }
+    const tags = (this.#namespaces.length > 0 ? this.#namespaces : [undefined]).map(namespace => tagsOf(namespace)[0])
+    await Promise.all(tags.map(tag => tag === undefined ? this.#group.clear() : this.#group.removeByTag(tag)))
+  }
+
+  async * iterator (): AsyncGenerator<[string, unknown]> {
+    const prefix = idOf(this.namespace, '')
+    let page: string[] = []
+    const read = async (): Promise<Array<[string, unknown]>> => {
+      const values = await this.#group.getMany(page)
+      return page.flatMap((id, i): Array<[string, unknown]> => values[i] === undefined ? [] : [[id.slice(prefix.length), values[i]]])
+    }
+    for await (const id of this.#group.keys({ prefix })) {
+      if (page.push(id) < PAGE) continue
+      yield * await read()
+      page = []
+    }
+    yield * await read()
+  }
+
+  /** Releases this store's claims. The cache keeps running: it belongs to the application. */
+  async disconnect (): Promise<void> {
+    for (const id of this.#claims.keys()) this.#take(id)?.claim.release()
+  }
+
+  #take (id: string): Making | undefined {
+    const making = this.#claims.get(id)
+    clearTimeout(making?.timer)
+    this.#claims.delete(id)
+    return making
+  }
+
+  #id (key: string): string {
+    return idOf(this.#namespaceOf(key), key)
+  }
+
+  /** Keyv 5 puts the namespace before the key. */
+  #namespaceOf (key: string): string | undefined {
+    if (this.#namespaces.length <= 1) return this.namespace
+    const [longest] = this.#namespaces.filter(namespace => key.startsWith(`${namespace}:`)).sort((a = '', b = '') => b.length - a.length)
+    return longest
+  }
+}
+
+/** No two namespaces have an id in common, whatever their names. */
+function idOf (namespace: string | undefined, key: string): string {
+  return `${encodeURIComponent(namespace ?? '')}::${key}`
+}
+
+/** The tag of a namespace's values, by which `clear()` removes them. */
+function tagsOf (namespace: string | undefined): string[] {
+  if (namespace === undefined || namespace === '') return []
+  const tag = encodeURIComponent(namespace)
+  if (tag.length > MAX_TAG_LENGTH) throw new RangeError(`namespace: expected at most ${MAX_TAG_LENGTH} characters when encoded for a URL, got ${tag.length}`)
+  return [tag]
+}

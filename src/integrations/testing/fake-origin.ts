@@ -1,0 +1,172 @@
+// The origin behind the cache of a test: it counts the loads of each key, and its loads fail or wait when a test says so.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { show } from '../../api/errors.js'
+import { functionOption, numberOption, objectOption, optionsObject, refuse } from '../../api/validation.js'
+import type { LoadContext, ManyContext } from '../../api/types/group.js'
+
+export interface FakeOriginOptions<V> {
+  /** Makes the value of a key that has none from `set` or `values`. Throw in it for keys that do not exist. @default `value of ${key}` */
+  value?: ((key: string) => V) | undefined
+  /** Values to begin with, by key. */
+  values?: Readonly<Record<string, V>> | undefined
+}
+
+/** Loads of one key that wait; see {@link FakeOrigin.hold}. */
+export interface HeldLoads {
+  /** Resolves when a load waits. */
+  readonly reached: Promise<void>
+  /** Lets the waiting loads, and later ones, go on. */
+  release (this: void): void
+}
+
+interface PlannedFailure { readonly error: unknown, left: number }
+interface Hold { readonly open: Promise<void>, readonly reached: () => void }
+
+/** A stand-in for a database. A load's result is fixed when the load begins, like that of a query whose answer is delayed on its way. */
+export class FakeOrigin<V> {
+  readonly #value: (key: string) => V
+  readonly #values: Map<string, V>
+  readonly #calls = new Map<string, number>()
+  readonly #failures = new Map<string, PlannedFailure>()
+  readonly #gates = new Map<string, Hold>()
+  #loading = 0
+  #queries = 0
+
+  /** See {@link createFakeOrigin}. */
+  constructor (value: (key: string) => V, values: Readonly<Record<string, V>>) {
+    this.#value = value
+    this.#values = new Map(Object.entries(values))
+  }
+
+  /** The `load` for a group. It is bound, so it can be passed as it is. */
+  readonly load = (key: string, context?: Pick<LoadContext, 'signal'>): Promise<V> => {
+    this.#queries++
+    return this.#load(key, context?.signal)
+  }
+
+  /** The `loadMany` for a group, also bound. A key that is told to fail does not affect the others. */
+  readonly loadMany = async (keys: readonly string[], context?: Pick<ManyContext, 'signal'>): Promise<Map<string, V | Error>> => {
+    this.#queries++
+    const failed = (err: unknown): Error => err instanceof Error ? err : new Error(String(err), { cause: err })
+    return new Map(await Promise.all(keys.map(async key => [key, await this.#load(key, context?.signal).catch(failed)] as const)))
+  }
+
+  async #load (key: string, signal: AbortSignal | undefined): Promise<V> {
+    this.#calls.set(key, this.calls(key) + 1)
+    this.#loading++
+    try {
+      const outcome = this.#outcome(key)
+      const gate = this.#gates.get(key)
+      gate?.reached()
+      await (gate === undefined ? undefined : released(gate.open, signal))
+      return outcome()
+    } finally {
+      this.#loading--
+    }
+  }
+
+  /** How many loads of a key have begun, at any member. */
+  calls (key: string): number {
+    return this.#calls.get(key) ?? 0
+  }
+
+  /** Calls of `load` and `loadMany`. */
+  get queries (): number {
+    return this.#queries
+  }
+
+  /** How many loads have begun, each key of `loadMany` being one. */
+  get totalCalls (): number {
+    return [...this.#calls.values()].reduce((sum, count) => sum + count, 0)
+  }
+
+  /** Loads that have begun and not ended. */
+  get loading (): number {
+    return this.#loading
+  }
+
+  /** Resets the counts of calls and queries. */
+  resetCalls (): void {
+    this.#calls.clear()
+    this.#queries = 0
+  }
+
+  /** Changes the value of a key, like a write to a row. Caches do not notice until they are told to `remove` the key. */
+  set (key: string, value: V): void {
+    this.#values.set(checkKey(key), value)
+  }
+
+  /** Loads of a key that begin from now on fail with `error`, `times` of them at the most. */
+  fail (key: string, error: unknown = new Error(`the fake origin was told to fail ${key}`), options?: { times?: number }): void {
+    const { times } = optionsObject<{ times?: number }>('options', options, ['times'])
+    this.#failures.set(checkKey(key), { error, left: numberOption('times', times, { fallback: Number.MAX_SAFE_INTEGER, min: 1, integer: true }) })
+  }
+
+  /** Loads of a key do not fail any more. */
+  recover (key: string): void {
+    this.#failures.delete(key)
+  }
+
+  /** Loads of a key that begin from now on wait until they are released, or their signal aborts. */
+  hold (key: string): HeldLoads {
+    if (this.#gates.has(checkKey(key))) throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
+    const [open, reached] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const gate: Hold = { open: open.promise, reached: reached.resolve }
+    this.#gates.set(key, gate)
+    const release = (): void => {
+      if (this.#gates.get(key) === gate) this.#gates.delete(key)
+      open.resolve()
+    }
+    return { reached: reached.promise, release }
+  }
+
+  #outcome (key: string): () => V {
+    const failure = this.#failures.get(key)
+    if (failure !== undefined) {
+      if (--failure.left === 0) this.#failures.delete(key)
+      return () => { throw failure.error }
+    }
+    try {
+      const value = this.#values.has(key) ? this.#values.get(key) as V : this.#value(key)
+      return () => value
+    } catch (err) {
+      return () => { throw err }
+    }
+  }
+}
+
+/**
+ * @example
+ * ```ts
+ * const origin = createFakeOrigin()
+ * const groups = cluster.group('users', { load: origin.load })
+ * ```
+ *
+ * @throws InvalidParametersError when an option is wrong
+ */
+export function createFakeOrigin (): FakeOrigin<string>
+export function createFakeOrigin<V> (options: FakeOriginOptions<V>): FakeOrigin<V>
+export function createFakeOrigin (options?: FakeOriginOptions<unknown>): FakeOrigin<unknown> {
+  const { value, values } = optionsObject<FakeOriginOptions<unknown>>('options', options, ['value', 'values'])
+  if (values !== undefined) objectOption('values', values)
+  return new FakeOrigin(value === undefined ? key => `value of ${key}` : functionOption('value', value), values ?? {})
+}
+
+function checkKey (key: unknown): string {
+  if (typeof key !== 'string') refuse('key', 'a string', key)
+  return key
+}
+
+async function released (open: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+  if (signal === undefined) return open
+  signal.throwIfAborted()
+  const { promise, reject } = Promise.withResolvers<never>()
+  const onAbort = (): void => { reject(signal.reason as Error) }
+  signal.addEventListener('abort', onAbort)
+  try {
+    await Promise.race([open, promise])
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+  }
+}

@@ -1,0 +1,24 @@
+/**
+ * @packageDocumentation
+ *
+ * For your own tests: a cluster of real members in one process, over a network in memory that can be cut, and an
+ * origin that counts its loads.
+ *
+ * ```ts
+ * import { createFakeOrigin, createTestCluster } from 'groupcache/testing'
+ *
+ * await using cluster = await createTestCluster(3)
+ * const origin = createFakeOrigin()
+ * const groups = cluster.group('users', { load: origin.load })
+ * await Promise.all(groups.map(group => group.get('42')))
+ * assert.equal(origin.calls('42'), 1)
+ * ```
+ */
+
+import '../../util/polyfills.js'
+
+export { createFakeOrigin } from './fake-origin.js'
+export { createTestCluster } from './test-cluster.js'
+export type { FakeOrigin, FakeOriginOptions, HeldLoads } from './fake-origin.js'
+export type { PartitionKind } from './partition-kind.js'
+export type { AddOptions, SettledOptions, TestClusterOptions, TestMemberOptions, TestCluster } from './test-cluster.js'

@@ -1,0 +1,63 @@
+// A clock for members that all run in this process. When the process stalls, as on a busy machine, no member misses what another does. But each would think that it had been away, ask
+// the others what it missed, and restart its loads. So by this clock hardly any time passes during a stall.
+
+import { systemClock } from '../../util/clock.js'
+import type { Clock, Timer } from '../../util/clock.js'
+
+/** Milliseconds between two looks at the time. */
+const LOOK = 20
+/** The most milliseconds that count between two looks. */
+const MOST = 100
+
+/** Real time, minus the time in which the process stalled. */
+export class SteadyClock implements Clock {
+  readonly #real: Clock
+  #seen: number
+  #lost = 0
+
+  /** Starts a timer that looks at the time for as long as the process runs. */
+  constructor (real: Clock) {
+    this.#real = real
+    this.#seen = real.now()
+    this.#look()
+  }
+
+  readonly now = (): number => {
+    const time = this.#real.now()
+    const passed = time - this.#seen
+    if (passed > MOST) this.#lost += passed - MOST
+    this.#seen = time
+    return time - this.#lost
+  }
+
+  readonly setTimeout = (task: () => void, ms: number): Timer => {
+    const due = this.now() + ms
+    const look = (): void => {
+      const left = due - this.now()
+      // a timer of Node may be early by a part of a millisecond
+      if (left < 1) task()
+      else timer.real = this.#real.setTimeout(look, left)
+    }
+    const timer = { real: this.#real.setTimeout(look, ms) }
+    return timer
+  }
+
+  readonly clearTimeout = (timer: Timer | undefined): void => {
+    // a timer that was set before this clock existed belongs to the real clock
+    this.#real.clearTimeout(timer !== undefined && 'real' in timer ? timer.real as Timer : timer)
+  }
+
+  readonly #look = (): void => {
+    this.now()
+    this.#real.setTimeout(this.#look, LOOK)
+  }
+}
+
+let steadyClock: SteadyClock | undefined
+
+/** Makes all members of this process use a {@link SteadyClock} from now on. */
+export function steadyTime (): void {
+  if (steadyClock !== undefined) return
+  steadyClock = new SteadyClock({ ...systemClock })
+  Object.assign(systemClock, steadyClock)
+}

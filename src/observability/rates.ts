@@ -1,0 +1,72 @@
+// Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one member, or for several together.
+
+import { Waits } from '../read/flights.js'
+import type { Figures, WaitCounts } from '../rpc/wire/figures.js'
+
+/** Rates per second, of all members together. */
+export interface Rates {
+  gets: number
+  /** Answered from the memory of the process that asked. */
+  hits: number
+  loads: number
+  loadErrors: number
+  /** Requests between members that were not answered. */
+  peerErrors: number
+  /** Bytes. */
+  cached: number
+  /** Median wait of callers in milliseconds; 0 = the value was in their process's memory; null = nobody asked. */
+  median: number | null
+  /** The 99th percentile of the same wait. */
+  p99: number | null
+}
+
+const NAMES = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors'] as const
+/** The rates of a time without gets. */
+export const NOTHING: Rates = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0, cached: 0, median: null, p99: null }
+
+export type Totals = Record<typeof NAMES[number], number>
+
+export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
+  const total = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0 }
+  for (const { gets, mainHits, hotHits, loads, loadErrors, unreached } of groups) {
+    total.gets += gets
+    total.hits += mainHits + hotHits
+    total.loads += loads
+    total.loadErrors += loadErrors
+    total.peerErrors += unreached
+  }
+  return total
+}
+
+/** Adds up members' rates, each computed from the member's totals at two moments. */
+export class Sum {
+  readonly rates = { ...NOTHING }
+  readonly #waits: number[] = []
+  isEmpty = true
+
+  /** @param seconds - the time from `from` to `to` */
+  add (from: Totals & { waits: WaitCounts }, to: Totals & { waits: WaitCounts, cached: number }, seconds: number): void {
+    this.isEmpty = false
+    for (const name of NAMES) this.rates[name] += Math.max(0, to[name] - from[name]) / seconds
+    this.rates.cached += to.cached
+    const before = new Map(from.waits)
+    for (const [bucket, count] of to.waits) this.#waits[bucket] = (this.#waits[bucket] ?? 0) + Math.max(0, count - (before.get(bucket) ?? 0)) / seconds
+  }
+
+  done (): Rates {
+    return { ...this.rates, median: this.#within(0.5), p99: this.#within(0.99) }
+  }
+
+  /** Milliseconds within which a part of the callers had their value. */
+  #within (part: number): number | null {
+    const all = this.#waits.reduce((sum, count) => sum + count, 0) + this.rates.hits
+    if (all === 0) return null
+    let left = part * all - this.rates.hits
+    if (left <= 0) return 0
+    for (const [bucket, count = 0] of this.#waits.entries()) {
+      left -= count
+      if (left <= 0) return Waits.timeOf(bucket)
+    }
+    return Waits.timeOf(this.#waits.length - 1)
+  }
+}

@@ -1,0 +1,326 @@
+// Connections to peers: the one place that dials.
+
+import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
+import { ConnectionLostError, HandshakeRefusedError } from '../api/errors.js'
+import { dialQueue } from './dial-queue.js'
+import { firstOf, untilAborted } from '../util/abort-signal.js'
+import { hostAndPort, hostIn, isPeerId } from './addresses.js'
+import { hangUp } from '../transport/yamux.js'
+import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
+import { isIn, isLoopback, isPrivate } from '../transport/ip-ranges.js'
+import { BlockList } from 'node:net'
+import { networkInterfaces } from 'node:os'
+import { putLast } from '../util/limits.js'
+import type { DialQueue } from './dial-queue.js'
+import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
+import type { ConnectionManager } from '@libp2p/interface-internal'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { TypedEventTarget } from 'main-event'
+
+export interface DiallerInit {
+  /** This node's id. */
+  self: string
+  connectionManager: Pick<ConnectionManager, 'getConnections' | 'openConnection'>
+  events: Pick<TypedEventTarget<Libp2pEvents>, 'addEventListener' | 'removeEventListener'>
+  /** Where a member was last known to listen, peer id included. libp2p forgets addresses after an hour, we do not. */
+  addressesOf: (peer: PeerId) => readonly Multiaddr[]
+  /** Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own the same keys. @default every peer is a member */
+  isMember?: (id: string) => boolean
+  /** @default the instance that the whole process shares */
+  queue?: DialQueue
+  log: Logger
+}
+
+/** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
+export type DialOutcome = 'connected' | 'refused' | 'failed'
+
+export interface OpenStreamOptions extends AbortOptions {
+  /** Milliseconds. */
+  timeout?: number
+  /** Called when there is a connection, which may be long after the call. If it throws, no stream is opened. */
+  onConnected?: () => void
+}
+
+export class Dialler {
+  readonly #init: DiallerInit
+  readonly #order = new DialOrder()
+  readonly #queue: DialQueue
+
+  /** By peer id, the remote host of its last connection, whichever side made it. At most MAX_MEMBERS. */
+  readonly #hosts = new Map<string, string>()
+  /** By peer id, the connection that is being made. All callers share it. */
+  readonly #underWay = new Map<string, Promise<Connection>>()
+
+  constructor (init: DiallerInit) {
+    this.#init = init
+    this.#queue = init.queue ?? dialQueue
+    init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => { putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS) })
+  }
+
+  /** See {@link DialQueue.isCrowded}. */
+  get isCrowded (): boolean {
+    return this.#queue.isCrowded
+  }
+
+  /**
+   * Returns an open connection to a peer or an address: an existing one, or a new one, whichever side makes it.
+   *
+   * @throws HandshakeRefusedError when a process answers, but the handshake is refused
+   */
+  async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
+    if (!isPeerId(target)) {
+      const dialAddress = (): Promise<Connection> => this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
+      return untilAborted(signal, this.#queue.run(dialAddress, true))
+    }
+    const id = target.toString()
+    const connection = this.#connectionTo(target)
+    if (connection !== undefined) return connection
+    let underWay = this.#underWay.get(id)
+    if (underWay === undefined) this.#underWay.set(id, underWay = this.#firstConnectionTo(target).finally(() => { this.#underWay.delete(id) }))
+    return untilAborted(signal, underWay)
+  }
+
+  /**
+   * Opens a stream to a peer, with the first of the protocols that the peer knows. Tries the next connection when the chosen one turns out to be closing: 1. both sides had dialled, and have
+   * two; 2. the peer cuts them; 3. this node opens a stream before it knows that either is lost. Other failures, except those in FINAL, are retried once. A connection on which
+   * nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
+   */
+  async openStream (peer: PeerId, protocol: string | string[], { timeout = CONNECT_TIMEOUT, signal, onConnected }: OpenStreamOptions = {}): Promise<Stream> {
+    let hasFailed = false
+    for (let left = MAX_PEER_CONNECTIONS; ; left--) {
+      const connection = await this.connect(peer, signal)
+      onConnected?.()
+      try {
+        return await openOn(connection, protocol, timeout, signal)
+      } catch (err) {
+        const { name } = err as Error
+        const isClosing = name === CLOSING
+        if (FINAL.has(name) || left === 0 || (hasFailed && !isClosing)) throw err
+        hasFailed ||= !isClosing
+      }
+    }
+  }
+
+  /** Tries to connect and says how that went. */
+  async tryConnect (peer: PeerId, signal?: AbortSignal): Promise<DialOutcome> {
+    try {
+      await this.connect(peer, signal)
+      return 'connected'
+    } catch (err) {
+      this.#init.log('cannot connect to %p - %e', peer, err)
+      return isRefusal(err) ? 'refused' : 'failed'
+    }
+  }
+
+  /** The address at which a peer is dialled first, as an operator writes it; undefined = no address is known. */
+  triedAt (peer: PeerId): string | undefined {
+    const [first] = this.#order.sort(this.#init.addressesOf(peer))
+    return first === undefined ? undefined : hostAndPort(first)
+  }
+
+  isConnected (peer: PeerId): boolean {
+    return this.#connectionTo(peer) !== undefined
+  }
+
+  /** The open connections to a peer, the oldest first. */
+  connectionsTo (peer: PeerId): Connection[] {
+    return this.#init.connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
+  }
+
+  /** Opens an additional connection to a peer, preferably to the host of its last one. */
+  async connectAnew (peer: PeerId, timeout: number): Promise<Connection> {
+    const addresses = this.#order.sort(this.#init.addressesOf(peer))
+    const host = this.#hosts.get(peer.toString())
+    const address = addresses.find(address => hostIn(address) === host) ?? addresses[0] ?? peer
+    return this.#init.connectionManager.openConnection(address, { signal: AbortSignal.timeout(timeout), force: true })
+  }
+
+  /** Cuts only the connection that carries this stream, if it is still open: the peer may have a newer one. */
+  abortConnectionOf (stream: Stream, peer: PeerId, reason: Error): void {
+    for (const connection of this.#init.connectionManager.getConnections(peer)) {
+      if (connection.streams.includes(stream)) hangUp(connection, reason)
+    }
+  }
+
+  /** Cuts all connections to a peer at once. */
+  abort (peer: PeerId, reason: Error): void {
+    for (const connection of this.#init.connectionManager.getConnections(peer)) hangUp(connection, reason)
+  }
+
+  /**
+   * Resolves with whichever connection opens first: the peer may dial us while our own dial waits in vain. A dial begun while a cable was
+   * cut keeps waiting after the repair, and all who share it would take the peer for unreachable. Our dial is not
+   * cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
+   */
+  async #firstConnectionTo (peer: PeerId): Promise<Connection> {
+    const { events, isMember } = this.#init
+    const first = Promise.withResolvers<Connection>()
+    let isQueued = true
+    const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
+      // this node may have dialled the peer's address meanwhile
+      if ((isQueued || connection.direction === 'inbound') && connection.remotePeer.equals(peer)) first.resolve(connection)
+    }
+    events.addEventListener('connection:open', onOpen)
+    const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
+    try {
+      this.#queue.run(async () => {
+        isQueued = false
+        return this.#connectionTo(peer) ?? this.#dialPeer(peer)
+      }, isStranger).then(first.resolve, first.reject)
+      return await first.promise
+    } finally {
+      events.removeEventListener('connection:open', onOpen)
+    }
+  }
+
+  async #dialPeer (peer: PeerId): Promise<Connection> {
+    const { addressesOf, self } = this.#init
+    const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
+    const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
+    const host = this.#hosts.get(peer.toString())
+    // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host is not on, and stay silent
+    const isGone = (address: Multiaddr, err: unknown): boolean => hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
+    try {
+      return await this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone))
+    } catch (err) {
+      if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
+      throw err
+    }
+  }
+
+  async #dial (who: PeerId | Multiaddr, work: (dial: Dial) => Promise<Connection>): Promise<Connection> {
+    try {
+      return await work((where, signal) => this.#init.connectionManager.openConnection(where, { signal }))
+    } catch (err) {
+      const reason = refusalReason(err)
+      throw reason === undefined ? withoutOwnAnswers(err, this.#init.self) : new HandshakeRefusedError(who.toString(), reason, err)
+    }
+  }
+
+  #connectionTo (peer: PeerId): Connection | undefined {
+    return this.connectionsTo(peer)[0]
+  }
+}
+
+type Dial = (where: PeerId | Multiaddr, signal: AbortSignal) => Promise<Connection>
+
+/** Milliseconds that each of several addresses gets to answer in the first round; doubled in each further round. */
+const ADDRESS_PATIENCE = 1_000
+
+/**
+ * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first address than the whole dial may take,
+ * so one dead address would make two members give each other up. A live address may be slow, too, so one that timed out is tried again.
+ *
+ * @param isGone - whether a failure at an address says that the peer is nowhere else either
+ * @throws AggregateError when all addresses have failed
+ */
+async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, signal: AbortSignal, isGone: (address: Multiaddr, err: unknown) => boolean): Promise<Connection> {
+  const failures: unknown[] = []
+  let left = addresses
+  for (let patience = ADDRESS_PATIENCE; left.length > 0; patience *= 2) {
+    const late: Multiaddr[] = []
+    for (const address of left) {
+      // the only address that has not failed gets all the remaining time
+      const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(patience)
+      try {
+        return await dial(address, either(signal, silence))
+      } catch (err) {
+        if (signal.aborted || isGone(address, err)) throw err
+        if (silence?.aborted === true) late.push(address)
+        else failures.push(err)
+      }
+    }
+    left = late
+  }
+  throw new AggregateError(failures, 'no address of the peer answers')
+}
+
+/** Name of the error from a connection that still counts as open, although its muxer has given up. */
+const CLOSING = 'ConnectionClosedError'
+/** Names of errors that a stream would fail with on another connection as well. */
+const FINAL = new Set(['AbortError', 'TimeoutError', 'UnsupportedProtocolError'])
+
+async function openOn (connection: Connection, protocol: string | string[], timeout: number, signal: AbortSignal | undefined): Promise<Stream> {
+  const silence = AbortSignal.timeout(timeout)
+  try {
+    return await connection.newStream(protocol, { signal: either(silence, signal) })
+  } catch (err) {
+    // libp2p may throw the event that the stream was closed with
+    const reason = err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
+    if (silence.aborted || reason.name === CLOSING) hangUp(connection, reason)
+    throw reason
+  }
+}
+
+function either (one: AbortSignal, other: AbortSignal | undefined): AbortSignal {
+  return other === undefined ? one : firstOf(one, other)
+}
+
+/** Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not answer may take all the time that a dial has. */
+export class DialOrder {
+  /** How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most MAX_MEMBERS. */
+  readonly #late = new Map<string, number>()
+  readonly #interfaces: typeof networkInterfaces
+
+  /** @param interfaces - lists the network interfaces of this host */
+  constructor (interfaces: typeof networkInterfaces = networkInterfaces) {
+    this.#interfaces = interfaces
+  }
+
+  /** Sorts addresses by how likely they lead anywhere, the best first. */
+  sort (addresses: readonly Multiaddr[]): Multiaddr[] {
+    if (addresses.length < 2) return [...addresses]
+    const own = networksOf(this.#interfaces)
+    return addresses.map(address => ({ address, rank: rank(address, own) })).sort((a, b) => a.rank - b.rank).map(({ address }) => address)
+  }
+
+  /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
+  of (peer: PeerId, addresses: readonly Multiaddr[]): { addresses: Multiaddr[], turn: number } {
+    const turn = this.#late.get(peer.toString()) ?? 0
+    const sorted = this.sort(addresses)
+    const from = turn % Math.max(1, sorted.length)
+    return { addresses: [...sorted.slice(from), ...sorted.slice(0, from)], turn }
+  }
+
+  /** Notes that a dial timed out. It counts once, however many callers waited for it. */
+  ranOutOfTime (peer: PeerId, turn: number): void {
+    const id = peer.toString()
+    if ((this.#late.get(id) ?? 0) === turn) putLast(this.#late, id, turn + 1, MAX_MEMBERS)
+  }
+}
+
+/**
+ * Lower ranks are dialled first. A firewall most likely lets members through on a network that they share: first the subnet of an interface, public or not, then
+ * addresses routed in the same private network. Other private addresses may belong to a bridge inside the peer's host, and loopback leads to this host.
+ */
+function rank (address: Multiaddr, { subnets, routed }: Networks): number {
+  if (isLoopback(address)) return 4
+  if (isIn(address, subnets)) return 0
+  if (!isPrivate(address)) return 2
+  return isIn(address, routed) ? 1 : 3
+}
+
+/** The subnets of this host's interfaces, and the private networks that contain them. */
+interface Networks { readonly subnets: BlockList, readonly routed: BlockList }
+
+/** Prefix length of the private networks that clouds and VPNs route within. An interface shows only a part of such a network, often just its own address. */
+function routedBits (address: string): number {
+  if (address.startsWith('10.')) return 8
+  return address.startsWith('100.') ? 10 : Infinity
+}
+
+function networksOf (interfaces: typeof networkInterfaces): Networks {
+  const networks = { subnets: new BlockList(), routed: new BlockList() }
+  try {
+    for (const { cidr } of Object.values(interfaces()).flatMap(addresses => addresses ?? [])) {
+      const [address = '', bits] = cidr?.split('/') ?? []
+      if (bits === undefined) continue
+      const family = address.includes(':') ? 'ipv6' : 'ipv4'
+      networks.subnets.addSubnet(address, Number(bits), family)
+      networks.routed.addSubnet(address, Math.min(Number(bits), routedBits(address)), family)
+    }
+  } catch {
+    // listing the interfaces takes a file descriptor; without the list, only the order of the addresses suffers
+  }
+  return networks
+}

@@ -1,0 +1,281 @@
+// The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a failure.
+
+import { NotStartedError, TimeoutError } from '@libp2p/interface'
+import { within } from '../util/clock.js'
+import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf } from '../api/errors.js'
+import { LeakyCount } from '../util/limits.js'
+import { isRefusal } from '../transport/error-texts.js'
+import { sendShortly } from '../transport/short-cut.js'
+import { saveWindowUpdates } from '../transport/yamux.js'
+import { Requester } from './requester.js'
+import type { Clock } from '../util/clock.js'
+import type { Observer } from '../observability/tracing.js'
+import type { Way, Ways } from './ways.js'
+import type { Rooms } from './wire/rooms.js'
+import type { Logger, PeerId } from '@libp2p/interface'
+
+/** What the links to all peers have in common. */
+export interface LinkSettings {
+  /** Milliseconds that a peer may stay silent with a request open, and for which it is then not asked. */
+  timeout: number
+  ways: Pick<Ways, 'open'>
+  clock: Clock
+  observer?: Observer | undefined
+  rooms: Rooms
+  log: Logger
+  readonly isStarted: boolean
+}
+
+/** What a link reports to its Peer object. */
+export interface LinkEvents {
+  /** There is a new stream. */
+  onOpen: () => void
+  /** No stream could be opened. @param since - {@link Clock.now} when the attempt began @param isRefused - the peer's host refused a connection, and no other member hears the peer */
+  onFailed: (since: number, isRefused: boolean) => void
+  /** The peer's node runs, and takes no streams for requests. */
+  onUnserved: (err: Error) => void
+  /** The stream has ended. @param contactAt - when its newest answered request was sent */
+  onEnd: (reason: Error, contactAt: number | undefined) => void
+  /** The peer was silent for too long; its stream is closed. */
+  onSilence: (err: Error) => void
+  /** The peer has been silent for a second on a direct connection. */
+  onSilent: () => void
+}
+
+/**
+ * How many streams this node opens to one peer: in a burst, and per second after that. A peer that does not count this
+ * node as a member ends each stream at the next removal, and a member of version 0.1 refuses a peer that opens more
+ * than four times as many.
+ */
+const OPENINGS = { burst: 32, perSecond: 2.5 }
+
+type State =
+  | { name: 'opening', requester: Promise<Requester>, waiting: number, giveUp: (reason: Error) => void }
+  | { name: 'failed', error: Error, hasEnded: boolean }
+
+export class Link {
+  /** The asking end of the stream, where there is one. */
+  open: Requester | undefined
+  /** The member that relays the open stream; undefined = the stream is on a direct connection. */
+  via: string | undefined
+  /** {@link Clock.now} when this node began to open the stream. */
+  #openedAt = Infinity
+  readonly #peer: PeerId
+  readonly #settings: LinkSettings
+  readonly #events: LinkEvents
+  #state: State | undefined
+  /** Streams that were opened lately. */
+  readonly #opened = new LeakyCount(OPENINGS.perSecond)
+  /** Set while a peer that was given up is tried all the same. */
+  #reaching: Promise<Requester> | undefined
+  /** How often this node has found that a connection to the peer works. */
+  #connections = 0
+
+  constructor (peer: PeerId, settings: LinkSettings, events: LinkEvents) {
+    this.#peer = peer
+    this.#settings = settings
+    this.#events = events
+  }
+
+  /** {@link Clock.now} when the stream began to be opened: from then on the peer may have asked what it missed. Infinity = there is none. */
+  get openSince (): number {
+    return this.open === undefined ? Infinity : this.#openedAt
+  }
+
+  /** The stream is on a direct connection, and the peer has not answered for a second or more. */
+  get isSilent (): boolean {
+    return this.via === undefined && this.open?.isSilent === true
+  }
+
+  /** There is no stream, and none is being opened or avoided. */
+  get isIdle (): boolean {
+    return this.open === undefined && this.#state === undefined && this.#reaching === undefined
+  }
+
+  /** Opens the stream where there is none. @throws PeerUnreachableError, OverloadedError when too many wait for it */
+  async requester (): Promise<Requester> {
+    if (!this.#settings.isStarted) throw new NotStartedError('the node is not started, or was stopped')
+    if (this.open !== undefined) return this.open
+    const state = this.#state
+    if (state?.name === 'failed') throw state.error
+    if (state?.name === 'opening') {
+      if (state.waiting >= MAX_PENDING_REQUESTS) throw new OverloadedError(`${state.waiting} requests wait for the stream to one peer`)
+      state.waiting++
+      return state.requester
+    }
+    if (this.#mayOpenNone) throw this.#endedTooMany()
+    const givenUp = Promise.withResolvers<never>()
+    const requester = Promise.race([this.#connect(() => this.#state === opening), givenUp.promise])
+    const opening: State = { name: 'opening', waiting: 1, requester, giveUp: givenUp.reject }
+    this.#state = opening
+    return requester
+  }
+
+  /**
+   * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the refusal may predate this call: 1. a process has died, and this node
+   * dials it; 2. it restarts, and loads a value; 3. the value is removed, and the process has to be told; 4. the refusal arrives.
+   */
+  async reach (): Promise<Requester> {
+    try {
+      return await this.#reach()
+    } catch (err) {
+      if (err instanceof PeerUnreachableError && err.refused) return this.#reach()
+      throw err
+    }
+  }
+
+  /** While this tries a peer that was given up, gets to it still fail at once: their callers are better served by another member than by waiting. */
+  #reach (): Promise<Requester> {
+    if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
+    if (this.#mayOpenNone && this.#reaching === undefined) return Promise.reject(this.#endedTooMany())
+    const isWanted = (): boolean => this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
+    this.#reaching ??= this.#connect(isWanted).finally(() => { this.#reaching = undefined })
+    return this.#reaching
+  }
+
+  get #mayOpenNone (): boolean {
+    return this.#opened.left(this.#settings.clock.now()) >= OPENINGS.burst
+  }
+
+  #endedTooMany (): PeerUnreachableError {
+    return new PeerUnreachableError(this.#peer.toString(), 'it has ended one stream after the other')
+  }
+
+  /** Ends the stream, also one that is being opened: requests that wait for it fail. */
+  end (reason: Error): void {
+    this.open?.close(reason)
+    const state = this.#state
+    if (state?.name !== 'opening') return
+    // the stream that is being opened is not wanted any more
+    this.#state = undefined
+    state.giveUp(reason)
+  }
+
+  /** Ends the stream, also one that is being opened, and opens no other one for `timeout`, unless the peer is connected again. */
+  avoid (reason: Error): void {
+    this.#shut(reason, false)
+  }
+
+  /** The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until no lease is left that they could be about, or the peer is back. */
+  ended (reason: Error): void {
+    this.#shut(reason, true)
+  }
+
+  #shut (reason: Error, hasEnded: boolean): void {
+    const { open } = this
+    const state = this.#state
+    const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason, hasEnded)
+    // set the state first: the requests rejected below must see it, and the closed stream must not count as the current one
+    this.#fail(error, hasEnded ? LEASE : this.#settings.timeout, hasEnded)
+    open?.close(hasEnded ? error : reason)
+    if (state?.name === 'opening') state.giveUp(error)
+  }
+
+  /** The node stops. A stream that is being opened is not wanted any more. */
+  stop (reason: Error): void {
+    const { open } = this
+    this.open = this.#state = undefined
+    open?.close(reason)
+  }
+
+  /** The peer is connected again: it may be asked again, whatever failed before. */
+  retry (): void {
+    if (this.#state?.name === 'failed') this.#state = undefined
+  }
+
+  /** Makes requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
+  #fail (error: Error, ms: number, hasEnded = false): void {
+    const failed: State = { name: 'failed', error, hasEnded }
+    this.open = undefined
+    this.#state = failed
+    this.#settings.clock.setTimeout(() => { if (this.#state === failed) this.#state = undefined }, ms)
+  }
+
+  /** @param isWanted - the peer was not cut off, nor this node stopped, while its stream was being opened */
+  async #connect (isWanted: () => boolean): Promise<Requester> {
+    const since = this.#settings.clock.now()
+    const connections = this.#connections
+    let way = await this.#openStream(isWanted)
+    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer connects; 4. the relay is found
+    if (way.via !== undefined && connections !== this.#connections && isWanted()) {
+      way.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
+      way = await this.#openStream(isWanted)
+    }
+    const { stream, via } = way
+    if (!isWanted()) {
+      const err = this.#state?.name === 'failed' ? this.#state.error : new ConnectionLostError(this.#settings.isStarted ? 'the peer was given up' : 'this node was stopped')
+      stream.abort(err)
+      throw err
+    }
+    saveWindowUpdates(stream)
+    sendShortly(stream)
+    const requester = this.#requesterOn({ stream, via })
+    this.open = requester
+    this.via = via
+    this.#opened.add(1, since)
+    this.#openedAt = since
+    this.#state = undefined
+    this.#events.onOpen()
+    return requester
+  }
+
+  /** Closes a relayed stream, because there is a direct connection now. Open requests are sent again. */
+  goStraight (): void {
+    this.#connections++
+    if (this.via !== undefined) this.open?.close(new ConnectionLostError('there is a connection to the peer again'))
+  }
+
+  async #openStream (isWanted: () => boolean): Promise<Way> {
+    const { ways, timeout, clock } = this.#settings
+    const patience = Math.min(timeout, CONNECT_TIMEOUT)
+    const start = clock.now()
+    try {
+      return await inTime(clock, 2 * patience, ways.open(this.#peer, patience, () => { this.goStraight() }))
+    } catch (err) {
+      const refused = isRefusal(err)
+      this.#events.onFailed(start, refused)
+      if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.#events.onUnserved(err)
+      const error = new PeerUnreachableError(this.#peer.toString(), messageOf(err), err, refused)
+      // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
+      if (isWanted()) this.#fail(error, clock.now() - start < patience ? CONNECT_PAUSE : timeout)
+      throw error
+    }
+  }
+
+  #requesterOn ({ stream, via }: Way): Requester {
+    const { clock, timeout, observer, rooms, log } = this.#settings
+    const peer = this.#peer.toString()
+    const requester: Requester = new Requester({
+      stream,
+      peer,
+      clock,
+      timeout,
+      observer,
+      rooms,
+      onSilence: () => { if (via === undefined) this.#events.onSilent() },
+      onClose: err => {
+        log('stream to %s closed - %e', peer, err)
+        const isCurrent = this.open === requester
+        if (isCurrent) this.open = this.via = undefined
+        this.#events.onEnd(err, requester.contactAt)
+        // a peer that was silent for so long will not answer on another stream either, unless it was the member in the middle that was silent
+        if (isCurrent && via === undefined && err.name === 'TimeoutError') this.#events.onSilence(err)
+      }
+    })
+    return requester
+  }
+}
+
+/** An overall deadline for opening a stream. Each step has its own timeout, but callers must not depend on libp2p keeping to those. */
+async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise<Way> {
+  let isLate = false
+  try {
+    return await within(clock, ms, opening, () => {
+      isLate = true
+      throw new TimeoutError(`no stream within ${ms} ms`)
+    })
+  } finally {
+    if (isLate) opening.then(({ stream }) => { stream.abort(new TimeoutError('it was opened too late')) }, () => { /* the caller already has its TimeoutError */ })
+  }
+}

@@ -1,0 +1,140 @@
+// Replaces a connection on which nothing arrives, although the member is well: a firewall has forgotten it, or the
+// network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
+//
+// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If the member answers on
+//    that but not on the old connections, those end. If it cannot be opened but others hear the member, they end too,
+//    and requests are relayed.
+// 2. Fall back. For a moment the two ask each other for no values that others can supply.
+// 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
+
+import { pause } from '../util/clock.js'
+import { BRIEF_FALLBACK } from '../util/constants.js'
+import { ConnectionLostError } from '../api/errors.js'
+import { hangUp } from '../transport/yamux.js'
+import { cutOffAt, messagesOf, sendMessages } from './streams.js'
+import type { Clock } from '../util/clock.js'
+import type { Dialler } from './dialler.js'
+import type { Network, Peer } from './network.js'
+import type { Connection, Logger, StreamHandler } from '@libp2p/interface'
+import type { Registrar } from '@libp2p/interface-internal'
+
+export interface PassageInit {
+  /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
+  protocol: string
+  dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
+  registrar: Pick<Registrar, 'handle' | 'unhandle'>
+  network: Pick<Network, 'peer' | 'reach'>
+  onLargeLost: (id: string) => void
+  clock: Clock
+  log: Logger
+}
+
+/** Milliseconds in which a member that was only busy answers on its old connection as well. */
+const GRACE = 250
+/** Milliseconds for a new connection, and for an answer on it. */
+const PATIENCE = 1_000
+/** Milliseconds of a fallback when large packets are lost. If they still are then, the connection goes silent again. */
+const LONG_FALLBACK = 60_000
+/** How many silent members are dialled at a time. If all are silent, the fault is with this node or its network. */
+const MAX_LOOKING = 2
+/** Fills even the largest packets, which have 9,000 bytes. */
+const LARGE = new Uint8Array(16 * 1024)
+const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
+
+export class Passage {
+  readonly #init: PassageInit
+  readonly #looking = new Set<string>()
+
+  constructor (init: PassageInit) {
+    this.#init = init
+  }
+
+  async start (): Promise<void> {
+    await this.#init.registrar.handle(this.#init.protocol, this.#onStream)
+  }
+
+  async stop (): Promise<void> {
+    await this.#init.registrar.unhandle(this.#init.protocol)
+  }
+
+  /** Called when a member does not answer on a direct connection. Never rejects. */
+  async look (peer: Peer): Promise<void> {
+    const { dialler, log, onLargeLost } = this.#init
+    if (this.#looking.has(peer.id) || this.#looking.size >= MAX_LOOKING) return
+    this.#looking.add(peer.id)
+    try {
+      const fresh = await this.#reconnect(peer)
+      if (fresh === undefined) return
+      const trial = await dialler.connectAnew(peer.peerId, PATIENCE)
+      const isEchoed = await this.#echo(trial, LARGE).then(() => true, () => false)
+      end([trial])
+      if (isEchoed) return
+      onLargeLost(peer.id)
+      // if both ends have reconnected, the other one may have ended `fresh`
+      await this.#fallBack(peer, dialler.connectionsTo(peer.peerId)[0] ?? fresh, LONG_FALLBACK)
+    } catch (err) {
+      log('the connection to %s could not be replaced - %e', peer.id, err)
+    } finally {
+      this.#looking.delete(peer.id)
+    }
+  }
+
+  /** @returns the connection that has replaced the silent ones; undefined = none has */
+  async #reconnect (peer: Peer): Promise<Connection | undefined> {
+    const { dialler, network, clock } = this.#init
+    const old = dialler.connectionsTo(peer.peerId)
+    const fresh = await dialler.connectAnew(peer.peerId, PATIENCE).catch(async (err: unknown) => {
+      if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) end(old)
+      throw err
+    })
+    // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
+    const isEchoed = await this.#echo(fresh, new Uint8Array(1)).then(() => true, () => false)
+    await pause(clock, GRACE)
+    if (!isEchoed || !peer.isSilent) {
+      if (dialler.connectionsTo(peer.peerId).length > 1) end([fresh])
+      return undefined
+    }
+    await this.#fallBack(peer, fresh, BRIEF_FALLBACK)
+    end(old)
+    return fresh
+  }
+
+  /** Makes both ends fall back. Otherwise the peer's requests would hold up the new connection as well. */
+  async #fallBack (peer: Peer, connection: Connection, ms: number): Promise<void> {
+    peer.avoidLarge(ms)
+    const message = Buffer.alloc(4)
+    message.writeUInt32BE(ms)
+    await this.#echo(connection, message)
+  }
+
+  /** Rejects unless the peer echoes the message in time. */
+  async #echo (connection: Connection, message: Uint8Array): Promise<void> {
+    const signal = AbortSignal.timeout(PATIENCE)
+    const stream = await connection.newStream(this.#init.protocol, { signal })
+    await cutOffAt(stream, signal, async () => {
+      const answers = messagesOf(stream, LIMITS)
+      await sendMessages(stream, [message])
+      await answers.next()
+      await stream.close()
+    })
+  }
+
+  readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
+    const { network, log } = this.#init
+    try {
+      await cutOffAt(stream, AbortSignal.timeout(PATIENCE), async () => {
+        for await (const message of messagesOf(stream, LIMITS)) {
+          if (message.byteLength === 4) network.peer(remotePeer).avoidLarge(message.getUint32(0))
+          await sendMessages(stream, [message.subarray()])
+        }
+        await stream.close()
+      })
+    } catch (err) {
+      log('a message of %p about its connection was not answered - %e', remotePeer, err)
+    }
+  }
+}
+
+function end (connections: readonly Connection[]): void {
+  for (const connection of connections) hangUp(connection, new ConnectionLostError('it is silent, or not needed'))
+}

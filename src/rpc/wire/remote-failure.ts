@@ -1,0 +1,135 @@
+// Errors across the wire: a status and a short text out, a typed error in. Never a stack.
+
+import { AbortError } from '@libp2p/interface'
+import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
+import { CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ValueTooLargeError, messageOf } from '../../api/errors.js'
+import { parsePeerId } from '../addresses.js'
+import { messagePack } from '../../store/codec/message-pack.js'
+import { MAX_DETAILS_BYTES, Status } from './frames.js'
+import type { HttpFields } from '../../api/errors.js'
+import type { Failure } from './frames.js'
+import type { PeerId } from '@libp2p/interface'
+
+/** Converts a local error into the failure that the requester is sent. */
+export function toFailure (err: unknown): Failure {
+  if (err instanceof LoadError) return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause) }
+  if (err instanceof CodecError) return { status: Status.codecFailed, message: messageOf(err.cause) }
+  if (err instanceof ValueTooLargeError) return { status: Status.valueTooLarge, message: `${err.bytes} ${err.limit}` }
+  if (err instanceof GroupNotFoundError) return { status: Status.groupNotFound, message: '' }
+  if (err instanceof InvalidationIncompleteError) return { status: Status.invalidationIncomplete, message: err.members.join(' ') }
+  if (err instanceof OverloadedError) return { status: Status.overloaded, message: err.message }
+  if (err instanceof Error && err.name === 'NotStartedError') return { status: Status.stopped, message: err.message }
+  if (err instanceof Error && err.name === 'AbortError') return { status: Status.cancelled, message: messageOf(err) }
+  return { status: Status.internal, message: messageOf(err) }
+}
+
+const codec = messagePack<Record<string, unknown>>()
+/** Properties that web frameworks read; an error may inherit them from its class. */
+const HTTP_FIELDS: ReadonlyArray<keyof HttpFields> = ['status', 'statusCode', 'expose', 'headers']
+/** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
+const MAX_DETAIL_BYTES = 1_024
+
+/** Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited. Includes its name or class name, unless that is 'Error'. */
+function detailsOf (thrown: unknown): Uint8Array | undefined {
+  if (typeof thrown !== 'object' || thrown === null) return undefined
+  const details: Record<string, unknown> = {}
+  let left = MAX_DETAILS_BYTES - 3
+  for (const name of new Set(['name', ...Object.keys(thrown), ...HTTP_FIELDS])) {
+    try {
+      const own = (thrown as Record<string, unknown>)[name]
+      const value = name === 'name' ? nameOf(thrown) : name === 'headers' ? plainHeaders(own) : own
+      if (!isDetail(name) || !isPlainData(value) || (name === 'name' && value === 'Error')) continue
+      const bytes = codec.encode({ [name]: value }).byteLength
+      if (bytes > Math.min(left, MAX_DETAIL_BYTES)) continue
+      left -= bytes
+      details[name] = value
+    } catch {
+      // a getter threw, or the value cannot be encoded: skip it, the message still arrives
+    }
+  }
+  return Object.keys(details).length === 0 ? undefined : codec.encode(details)
+}
+
+/** The error's own name, or else the name of its class, since few classes set `name`. */
+function nameOf (thrown: object): unknown {
+  const { name } = thrown as { name?: unknown }
+  if (!(thrown instanceof Error) || Object.hasOwn(thrown, 'name') || typeof thrown.constructor !== 'function') return name
+  const { name: className, prototype } = thrown.constructor as unknown as { name: string, prototype: object }
+  return className === '' || Object.hasOwn(prototype, 'name') ? name : className
+}
+
+function plainHeaders (headers: unknown): unknown {
+  return headers instanceof Headers ? Object.fromEntries(headers) : headers
+}
+
+/** Whether to send a property: `name`, and any that errors do not all have. */
+function isDetail (name: string): boolean {
+  return name === 'name' || !(name in Error.prototype || ['stack', 'cause'].includes(name))
+}
+
+function isPlainData (value: unknown): boolean {
+  return value !== undefined && (typeof value !== 'object' || value === null || Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)
+}
+
+/** Rebuilds the thrown error from its message and details. */
+function causeOf (message: string, details: Uint8Array | undefined): Error {
+  const cause = new Error(message)
+  if (details === undefined) return cause
+  try {
+    for (const [name, value] of Object.entries(codec.decode(details))) {
+      if (name === 'name' ? typeof value === 'string' : isDetail(name)) Object.defineProperty(cause, name, { value, enumerable: name !== 'name', configurable: true, writable: true })
+    }
+  } catch {
+    // newer members may write more than is understood here
+  }
+  return cause
+}
+
+/** Encodes as much of a text as fits in UTF-8, and cuts between characters: bytes 10xxxxxx continue one. */
+export function cutText (text: string): Buffer {
+  // no character has less than one byte, so longer texts need not be encoded whole
+  const bytes = Buffer.from(text.slice(0, MAX_MESSAGE_BYTES + 1))
+  let end = Math.min(bytes.length, MAX_MESSAGE_BYTES)
+  while (end < bytes.length && end > 0 && ((bytes[end] as number) & 0xc0) === 0x80) end--
+  return bytes.subarray(0, end)
+}
+
+/** Parses the size and the limit of a value that is too large. The defaults cover a peer that breaks the protocol. */
+function sizesIn (message: string): { bytes: number, limit: number } {
+  const [bytes, limit] = message.split(' ').map(Number)
+  return { bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES }
+}
+
+/** Parses the members that a removal did not reach. A long list has only the first ones. */
+function peersIn (message: string): PeerId[] {
+  // the last one may have been cut off in its middle
+  return message.split(' ').flatMap(id => parsePeerId(id) ?? [])
+}
+
+/** A failure from another member; `toError` rebuilds the error. An unknown status becomes a plain Error. */
+export class RemoteFailure {
+  readonly status: number
+  readonly message: string
+  readonly #details: Uint8Array | undefined
+
+  constructor (status: number, message: string, details?: Uint8Array) {
+    this.status = status
+    this.message = message
+    this.#details = details
+  }
+
+  toError (group: string, key: string, peerId: PeerId): Error {
+    const cause = causeOf(this.message, this.#details)
+    switch (this.status) {
+      case Status.loadFailed: return new LoadError({ group, key, peerId, cause })
+      case Status.codecFailed: return new CodecError({ group, key, peerId, cause, action: 'encode' })
+      case Status.valueTooLarge: return new ValueTooLargeError({ group, key, peerId, ...sizesIn(this.message) })
+      case Status.groupNotFound: return new GroupNotFoundError(group, peerId)
+      case Status.overloaded: return new OverloadedError(`${peerId.toString()}: ${this.message}`)
+      case Status.stopped: return new ConnectionLostError(`${peerId.toString()} is stopping`)
+      case Status.cancelled: return new AbortError(`${peerId.toString()}: ${this.message}`)
+      case Status.invalidationIncomplete: return new InvalidationIncompleteError({ group, members: peersIn(this.message), cause: new Error(`${peerId.toString()} could not complete it`) })
+      default: return new Error(`${peerId.toString()} could not answer: ${this.message}`)
+    }
+  }
+}

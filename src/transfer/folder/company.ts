@@ -1,0 +1,102 @@
+// Tracks the other members that a process has met, as far as they decide whether its values may be kept: a member that was lost, or that has another folder, can remove
+// a value without a trace in this folder.
+
+import { MAX_MEMBERS } from '../../util/constants.js'
+import { putLast } from '../../util/limits.js'
+import { nameOfLife } from './lives.js'
+import type { Clock } from '../../util/clock.js'
+import type { Life } from './lives.js'
+import type { Storage } from './sealed-file.js'
+
+export interface CompanyInit {
+  storage: Pick<Storage, 'append' | 'remove'>
+  /** Asks the host of a process whether the process is dead. Never rejects. */
+  isDead: (id: string) => Promise<boolean>
+  clock: Clock
+}
+
+/**
+ * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another folder, and ends; 2. the next one here is
+ * alone for a moment, and stops; 3. the other one removes a value, and stops; 4. a third one starts here, and nobody tells it.
+ */
+const STRANGERS = 'strangers'
+
+export class Company {
+  readonly #init: CompanyInit
+  /** Members that were lost, and may still live: nobody here knows what they have removed since. */
+  readonly #apart = new Set<string>()
+  /** All members that were lost, and when; at most MAX_MEMBERS. */
+  readonly #lost = new Map<string, number>()
+  /** The lives of members that this process has met, by {@link nameOfLife}; at most MAX_MEMBERS. */
+  readonly #met = new Map<string, true>()
+  /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
+  #stranger: string | undefined
+  /** An earlier process has met a stranger, and this one has not lived long enough to know that there is none now. */
+  fearsStrangers = false
+  /**
+   * Members that have had weight 0 since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
+   * do not count, with or without the folder: their removals succeed only through a member that keeps values.
+   */
+  readonly clients = new Map<string, true>()
+
+  constructor (init: CompanyInit) {
+    this.#init = init
+  }
+
+  /** This process begins a life. @param names - everything in the folder */
+  begin (names: readonly string[]): void {
+    this.#stranger = undefined
+    this.#met.clear()
+    this.fearsStrangers = names.includes(STRANGERS)
+  }
+
+  /** Members that may remove a value without any later process hearing of it. */
+  get unsure (): string[] {
+    return [...this.#apart, ...this.#stranger === undefined ? [] : [this.#stranger]]
+  }
+
+  /** Members that were lost, each with the milliseconds since. */
+  get lost (): Array<readonly [id: string, ago: number]> {
+    return Array.from(this.#lost, ([id, at]) => [id, this.#init.clock.now() - at] as const)
+  }
+
+  get met (): string[] {
+    return [...this.#met.keys()]
+  }
+
+  /** A member has come, or has said goodbye. */
+  heardFrom (id: string): void {
+    this.#apart.delete(id)
+    this.#lost.delete(id)
+  }
+
+  /** Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have removed something. */
+  async lose (id: string): Promise<void> {
+    if (!this.clients.has(id)) this.#apart.add(id)
+    putLast(this.#lost, id, this.#init.clock.now(), MAX_MEMBERS)
+    if (await this.#init.isDead(id)) this.#apart.delete(id)
+  }
+
+  /** Notes that a member has joined. A member that shares the folder has left a mark before that. @param lives - all lives in the folder now @returns whether it is the first member that does not share the folder */
+  async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
+    const isClient = this.clients.has(id)
+    let life: Life | undefined
+    let isFirst: boolean
+    try {
+      life = (await lives).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
+    } finally {
+      isFirst = this.#stranger === undefined
+      if (life === undefined && !isClient) this.#stranger = id
+    }
+    if (life !== undefined) putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    else if (!isClient) await this.#init.storage.append(STRANGERS, new Uint8Array())
+    return isFirst && this.#stranger === id
+  }
+
+  /** Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long enough to have met any. */
+  async settle (): Promise<void> {
+    if (!this.fearsStrangers || this.#stranger !== undefined) return
+    await this.#init.storage.remove(STRANGERS)
+    this.fearsStrangers = false
+  }
+}

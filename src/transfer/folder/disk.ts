@@ -1,0 +1,88 @@
+// A folder on disk that only its owner can read.
+
+import { appendFile, mkdir, open, readFile, readdir, readlink, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { thisMachine } from '../../cluster/machine.js'
+import type { Storage } from './sealed-file.js'
+
+const READ_BYTES = 256 * 1024
+
+export function diskStorage (folder: string): Storage {
+  return {
+    async list () {
+      await mkdir(folder, { recursive: true, mode: 0o700 })
+      return readdir(folder)
+    },
+    async * read (path) {
+      const file = await open(join(folder, path))
+      const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+      try {
+        for (;;) {
+          const { bytesRead } = await file.read(buffer)
+          if (bytesRead === 0) return
+          yield buffer.subarray(0, bytesRead)
+        }
+      } finally {
+        await file.close()
+      }
+    },
+    async append (path, bytes) {
+      await mkdir(dirname(join(folder, path)), { recursive: true, mode: 0o700 })
+      await appendFile(join(folder, path), bytes, { mode: 0o600 })
+    },
+    async mark (name) {
+      const path = join(folder, name)
+      await appendFile(path, '', { mode: 0o600 })
+      await syncNames(folder)
+      // a full disk may have room for the name alone, and that is mark enough
+      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch((err: unknown) => {
+        if (!isFull(err)) throw err
+      })
+    },
+    async isOrphaned (mark) {
+      // the read may fail: the mark's process may have just stopped in order, or belong to another user
+      const text = await readFile(join(folder, mark), 'utf8').catch(() => '')
+      const [, pid, space] = /^process ([1-9]\d{0,8}) of (.+)\n$/.exec(text) ?? []
+      return space === await pidSpace() && !isRunning(Number(pid))
+    },
+    async rename (from, to) {
+      await rename(join(folder, from), join(folder, to))
+    },
+    async remove (path) {
+      await rm(join(folder, path), { recursive: true, force: true })
+    }
+  }
+}
+
+/** Whether a write has failed for lack of space, or because of a quota or a limit on the size of files. */
+export function isFull (err: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes((err as NodeJS.ErrnoException).code ?? '')
+}
+
+/** Codes of systems that cannot sync a folder: Windows, and some network and FUSE file systems. */
+const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS']
+
+/** Resolves when the disk has the names of the files in a folder. */
+async function syncNames (folder: string): Promise<void> {
+  try {
+    const handle = await open(folder)
+    await handle.sync().finally(() => handle.close())
+  } catch (err) {
+    if (!NO_SYNC.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
+  }
+}
+
+/** Names the processes whose pids this one sees: those of its machine, and on Linux of its container. */
+async function pidSpace (): Promise<string> {
+  const container = process.platform === 'linux' ? await readlink('/proc/self/ns/pid').catch(() => `unknown to ${process.pid}`) : 'all'
+  return `${thisMachine()} ${container}`
+}
+
+function isRunning (pid: number): boolean {
+  try {
+    // signal 0 only asks whether the process is there
+    return process.kill(pid, 0)
+  } catch (err) {
+    return (err as NodeJS.ErrnoException).code !== 'ESRCH'
+  }
+}

@@ -1,0 +1,467 @@
+// Values that outlive a stop of everything. A process that stops writes its values to a folder, and later processes take up those of their own keys.
+// They treat it as a former owner that cannot be asked again: lives.ts decides whether a removal may have happened since that nobody remembers.
+
+import { createHash } from 'node:crypto'
+import { pause, untilNextRound, within } from '../../util/clock.js'
+import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
+import { messageOf } from '../../api/errors.js'
+import { putLast } from '../../util/limits.js'
+import { Company } from './company.js'
+import { isFull } from './disk.js'
+import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
+import { readSealed, SealedWriter } from './sealed-file.js'
+import type { SentValue } from '../../store/group-memory.js'
+import type { Clock } from '../../util/clock.js'
+import type { Member } from '../../api/types/group.js'
+import type { Ticket } from '../../rpc/wire/removal.js'
+import type { CompanyInit } from './company.js'
+import type { EndedLife, Life, Moment, Testament } from './lives.js'
+import type { FolderKey, Storage } from './sealed-file.js'
+
+/** The part of a group that is needed to write its values to the folder. */
+export interface KeptGroup {
+  readonly format: string
+  readonly memory: {
+    /** Keys of all fresh values in main, most recently used first. Values that a stopping member has handed over are among them. */
+    left (): Iterable<{ key: string }>
+    toSend (key: string): SentValue | undefined
+  }
+}
+
+export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
+  /** The peer id of this process. */
+  self: string
+  storage: Storage
+  keys: readonly FolderKey[]
+  groups: ReadonlyMap<string, KeptGroup>
+  /** Peer ids of the other members. */
+  others: () => readonly string[]
+  /** Whether this process has looked for other members wherever it can. */
+  hasLooked: () => boolean
+  /** Asks a member what was removed in the last `elapsed` milliseconds. @returns false = it does not know all of it */
+  hear: (id: string, elapsed: number) => Promise<boolean>
+  /** Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to tell what they removed since. */
+  holdSince: (elapsed: number) => void
+  /** What this process has heard of removals. */
+  removals: () => Pick<Testament, 'removals' | 'removedAgo' | 'completeFor'>
+  /** Whether a key is this process's own. */
+  isOwn: (key: string, group: string) => boolean
+  /** Resolves when all members have told this process what it missed. @returns false = some have not */
+  mayTake: () => Promise<boolean>
+  /** Stores values of a group, as from a former owner; to be called right after {@link mayTake}. The values have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group can read none of them */
+  take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => boolean
+  /** The present moment, by clocks that go on while no process runs. */
+  moment: () => Moment
+  clock: Clock
+  warn: (message: string) => void
+}
+
+/** The ended processes whose values may be served again, and the removals that exclude some of those values. */
+interface Inheritance {
+  readonly lives: readonly EndedLife[]
+  readonly removed: Removed
+}
+
+const NOTHING: Inheritance = { lives: [], removed: new Removed([]) }
+/** Milliseconds between two checks whether other processes have come. */
+const LOOK = 200
+const ABOUT = 'about'
+/** After the disk has filled up, the next attempt writes this share of the bytes. */
+const RETRY_SHARE = 3 / 4
+
+export class KeptValues {
+  readonly #init: KeptValuesInit
+  #began = 0
+  /** When this process began: by {@link Clock.now}, and by clocks that later processes can read. */
+  #since = { now: 0, moment: { time: 0, uptime: 0 } }
+  /** Undefined = the folder cannot be used. */
+  #estate: Promise<Inheritance> | undefined
+  readonly #reading = new Set<Promise<void>>()
+  readonly #company: Company
+  #isOver = false
+  /** This process warns only of the first file that it cannot read: mostly all have the same fault. */
+  #hasFailedToRead = false
+
+  constructor (init: KeptValuesInit) {
+    this.#init = init
+    this.#company = new Company(init)
+  }
+
+  /** Leaves a mark that this process lives. To be called before it answers anybody. Never rejects. */
+  async begin (): Promise<void> {
+    this.#isOver = this.#hasFailedToRead = false
+    this.#estate = undefined
+    this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
+    await this.#orWarn('keeps no values', async () => {
+      const names = await this.#init.storage.list()
+      const before = livesIn(names)
+      this.#company.begin(names)
+      this.#began = nextNumber(before)
+      await this.#mark()
+      const isCleared = await this.#clearAfterKills(before)
+      this.#estate = isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
+      void this.#clear()
+      // restore the groups that were created before this call
+      for (const group of this.#init.groups.keys()) this.restore(group)
+    })
+  }
+
+  /** If the mark cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2. this process removes a value, and ends without a trace; 3. the next one finds the old value. */
+  async #mark (): Promise<void> {
+    try {
+      await this.#init.storage.mark(aliveName(this.#life))
+    } catch (err) {
+      await this.#removeOlder().catch((cause: unknown) => {
+        throw new Error(`${messageOf(err)}. Empty the folder before a process can use it again: it has values that this one may remove`, { cause })
+      })
+      throw err
+    }
+  }
+
+  /**
+   * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise their marks would keep all later processes from taking
+   * values up, until one has lived for {@link FOLDER_WINDOW}.
+   *
+   * @returns whether the folder was in that state
+   */
+  async #clearAfterKills (lives: readonly Life[]): Promise<boolean> {
+    const unended = lives.filter(life => !isEnded(life))
+    const areOrphaned = await Promise.all(unended.map(life => this.#init.storage.isOrphaned(aliveName(life))))
+    if (unended.length === 0 || areOrphaned.includes(false)) return false
+    await this.#orWarn('cannot clear its folder', () => this.#removeKilled(unended))
+    return true
+  }
+
+  async #removeKilled (lives: readonly Life[]): Promise<void> {
+    const { storage } = this.#init
+    // the values go first: without the mark of a killed process, older values would seem sound
+    await this.#removeOlder()
+    for (const life of lives) {
+      // the process may have been killed while it wrote
+      await storage.remove(partName(life))
+      await storage.remove(aliveName(life))
+    }
+  }
+
+  /** A member has come, has left, or was given up. */
+  onMember (id: string, kind: 'join' | 'leave' | 'fail', weight?: number): void {
+    if (kind === 'join' && weight === 0) putLast(this.#company.clients, id, true, MAX_MEMBERS)
+    else if (kind === 'join') this.#company.clients.delete(id)
+    if (kind === 'fail') void this.#company.lose(id)
+    else this.#company.heardFrom(id)
+    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
+  }
+
+  /** The ring has changed. A member that joined with weight 0 may only have waited for its place. */
+  onRing (members: readonly Member[]): void {
+    for (const { peerId, weight } of members) {
+      if (weight > 0 && this.#company.clients.has(String(peerId))) this.onMember(String(peerId), 'join')
+    }
+  }
+
+  async #meet (id: string): Promise<void> {
+    if (await this.#company.meet(id, this.#lives())) this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
+  }
+
+  /** Takes up a group's values from the folder, hot ones first. Never rejects. */
+  restore (group: string): void {
+    const reading: Promise<void> = this.#restore(group).finally(() => { this.#reading.delete(reading) })
+    this.#reading.add(reading)
+  }
+
+  /** Resolves when all values that were found are taken up, or after `patience` milliseconds. */
+  async restored (patience: number): Promise<void> {
+    await within(this.#init.clock, patience, Promise.all(this.#reading), () => {})
+  }
+
+  async #restore (group: string): Promise<void> {
+    const { lives, removed } = await this.#estate ?? NOTHING
+    for (const life of lives) {
+      if (this.#isOver || !this.#init.groups.has(group)) return
+      await this.#read(life, group, removed).catch((err: unknown) => {
+        if (!this.#hasFailedToRead) this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
+        this.#hasFailedToRead = true
+      })
+    }
+  }
+
+  async #read (life: EndedLife, group: string, removed: Removed): Promise<void> {
+    const { storage, keys, take, isOwn, moment, clock } = this.#init
+    if (!life.groups.includes(group)) return
+    const heard = new Set(life.removals.map(({ ticket }) => ticket))
+    // a ttl goes on while the file is written, while nobody runs, and while the file is read
+    const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
+    // where no clock tells the age of the values, this process takes only those without a ttl
+    const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_SAFE_INTEGER : 0
+    let format: string | undefined
+    let isReadable: boolean | undefined
+    for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
+      format ??= records.shift() as string
+      const mayTake = await this.#init.mayTake()
+      if (this.#isOver) return
+      const elapsed = clock.now() - writtenAt
+      const values = (records as Array<[string, Uint8Array, number, number, string[], number?]>)
+        .map(([key, bytes, old, age, tags, ttl = old]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
+        .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
+      if (mayTake && values.length > 0) isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
+      await untilNextRound(clock)
+    }
+    if (isReadable === false) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
+  }
+
+  /** Decides which values may be taken up. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a mark: they may be about to join. Never rejects. */
+  async #judge (): Promise<Inheritance> {
+    const { clock } = this.#init
+    const end = clock.now() + FOLDER_PATIENCE
+    const testaments = new Map<string, EndedLife>()
+    /** Members that have told what was removed, and since when by {@link Clock.now}. This process hears of their later removals like any member. */
+    const told = new Map<string, number>()
+    let estate = NOTHING
+    await this.#orWarn('takes up no values', async () => {
+      for (let isLate = false; !isLate && !this.#isOver; await pause(clock, LOOK)) {
+        isLate = clock.now() >= end
+        const lives = await this.#otherLives()
+        try {
+          // another process may still be writing
+          for (const life of lives.filter(isEnded)) if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
+        } catch (err) {
+          // another process may be clearing the folder
+          if (isLate || (err as NodeJS.ErrnoException).code !== 'ENOENT') throw err
+          continue
+        }
+        const ended = lives.flatMap(life => testaments.get(nameOfLife(life)) ?? [])
+        let sound = await this.#soundOf(lives, ended, told)
+        // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark shows that it is another one
+        if ((await this.#otherLives()).some(life => !lives.some(known => nameOfLife(known) === nameOfLife(life)))) sound = undefined
+        if (sound === undefined && !isLate) continue
+        estate = { lives: sound ?? [], removed: new Removed(ended) }
+        return
+      }
+    })
+    return estate
+  }
+
+  /** The lives none of whose values can have been removed unnoticed, the last to end first; undefined = a member may still tell more. */
+  async #soundOf (lives: readonly Life[], ended: readonly EndedLife[], told: Map<string, number>): Promise<readonly EndedLife[] | undefined> {
+    const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
+    if (!hasLooked()) return undefined
+    const now = moment()
+    // removals must not depend on the clocks of two machines
+    const longestSince = (then: Moment): number => isSameBoot(then, now) ? elapsedSince(then, now) : Infinity
+    const elapsed = Math.max(0, ...ended.map(({ at }) => longestSince(at)))
+    const members = others()
+    const haveTold = await Promise.all(members.map(async id => {
+      // a process that never met the member knows of none of its removals
+      const unmet = lives.filter(other => other.id === id && !isEnded(other)).flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
+      const wanted = Math.max(elapsed, ...unmet.map(longestSince))
+      const since = clock.now() - wanted
+      // clock readings differ a little between two checks, and a member reports some seconds more than it is asked for
+      if ((told.get(id) ?? Infinity) <= since + LOOK) return true
+      if (!await hear(id, wanted)) return false
+      told.set(id, since)
+      return true
+    }))
+    if (haveTold.includes(false)) return undefined
+    const hasStrangers = members.some(id => !this.#company.clients.has(id) && !lives.some(life => life.id === id))
+    const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers })
+    const doubts = new Map(ended.map(life => [life, judge.doubtOf(life)]))
+    if ([...doubts.values()].includes('untold')) return undefined
+    const sound = ended.filter(life => doubts.get(life) === undefined)
+    if (sound.length > 0) holdSince(elapsed)
+    return sound.sort((a, b) => b.ended - a.ended)
+  }
+
+  async #testamentOf (life: Required<Life>): Promise<EndedLife> {
+    const file = readSealed(this.#init.storage, `${endedName(life)}/${ABOUT}`, this.#init.keys)
+    const [about] = (await file.next()).value as [Testament]
+    await file.return(undefined)
+    return { ...about, ...life }
+  }
+
+  async #otherLives (): Promise<Life[]> {
+    return (await this.#lives()).filter(life => nameOfLife(life) !== nameOfLife(this.#life))
+  }
+
+  /** Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to take it up. From then on the members know better what was removed. */
+  async #clear (): Promise<void> {
+    const { clock, others } = this.#init
+    await pause(clock, FOLDER_WINDOW)
+    if (this.#isOver) return
+    this.#estate &&= Promise.resolve(NOTHING)
+    await this.#orWarn('cannot clear its folder', async () => {
+      await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
+      await this.#company.settle()
+    })
+  }
+
+  /** Deletes the files of processes that ended before this one began. The oldest go first, because the later ones show that they are of no use. */
+  async #removeOlder (): Promise<void> {
+    for (const path of await this.#older()) await this.#init.storage.remove(path)
+  }
+
+  async #older (): Promise<string[]> {
+    return (await this.#lives()).filter(isEnded).filter(({ ended }) => ended < this.#began).sort((a, b) => a.ended - b.ended).map(endedName)
+  }
+
+  async #lives (): Promise<Life[]> {
+    return livesIn(await this.#init.storage.list())
+  }
+
+  /**
+   * Writes this process's values, most recently used first, and what it knew of members and removals. To be called when nothing arrives here any more. Never rejects.
+   *
+   * @param others - peer ids of the members that go on living
+   * @param limits - `end`, by {@link Clock.now}: writing stops then, and the values written so far are kept
+   * @param suspects - those of `others` that do not answer
+   */
+  async finish (
+    others: readonly string[], { end, maxBytes }: { end: number, maxBytes: number }, suspects: readonly string[] = []
+  ): Promise<void> {
+    this.#isOver = true
+    if (this.#estate === undefined) return
+    await this.#orWarn('could not keep its values', async () => {
+      const { storage, warn } = this.#init
+      const { clients } = this.#company
+      await this.#removeEndedClients()
+      // a client is suspected as soon as its connection closes. One that is still connected counts as any member does
+      const survivors = others.filter(id => !clients.has(id) || !suspects.includes(id))
+      for (const id of survivors) if (clients.delete(id)) await this.#meet(id)
+      // makes room. This process's mark shows that they are of no use, so each may go even if another cannot
+      for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
+      const { unsure, fearsStrangers } = this.#company
+      if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
+      await this.#write([...survivors, ...unsure], end, unsure.length === 0 && !fearsStrangers ? maxBytes : 0)
+      // only now: with neither the mark nor the renamed folder, nobody would know that this process has lived
+      await storage.remove(aliveName(this.#life))
+    })
+  }
+
+  /** Deletes the marks of clients that have ended without stop(). */
+  async #removeEndedClients (): Promise<void> {
+    const { storage } = this.#init
+    const { clients, met } = this.#company
+    for (const life of await this.#lives()) {
+      const isClient = clients.has(life.id) && met.includes(nameOfLife(life))
+      if (isClient && await storage.isOrphaned(aliveName(life))) await storage.remove(aliveName(life))
+    }
+  }
+
+  /** Writes up to `maxBytes` of values and the testament. If the disk fills up, it begins again with fewer values. */
+  async #write (others: readonly string[], end: number, maxBytes: number, isRetry = false): Promise<void> {
+    const { storage, keys, groups, removals, moment, clock, warn } = this.#init
+    const part = partName(this.#life)
+    const writtenAt = clock.now()
+    const files = new Map<string, SealedWriter>()
+    let bytes = 0
+    try {
+      for (const { group, key } of inTurns(groups)) {
+        if (clock.now() >= end || bytes >= maxBytes) break
+        const server = groups.get(group) as KeptGroup
+        const value = server.memory.toSend(key)
+        if (value === undefined) continue
+        let file = files.get(group)
+        if (file === undefined) {
+          files.set(group, file = new SealedWriter(storage, `${part}/${fileOf(group)}`, keys[0]))
+          await file.add(server.format)
+        }
+        const before = file.size
+        const { ttl, age, tags } = value
+        // version 0.1 cannot send more than FEW_TAGS, so it is made to skip such a value as expired
+        const rest = tags.length > FEW_TAGS ? [-Infinity, age, tags, ttl] : [ttl, age, tags]
+        const written = file.add([value.key, value.bytes, ...rest])
+        bytes += file.size - before
+        if (written !== undefined) await written
+      }
+      for (const file of files.values()) await file.end()
+      const { lost, met } = this.#company
+      const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
+      await about.add({
+        others,
+        lost,
+        met: { since: this.#since.moment, lives: met },
+        ...removals(),
+        groups: [...files.keys()],
+        writtenFor: clock.now() - writtenAt,
+        at: moment()
+      } satisfies Testament)
+      await about.end()
+      await storage.rename(part, endedName({ ...this.#life, ended: nextNumber(await this.#lives()) }))
+    } catch (err) {
+      await storage.remove(part)
+      if (!isFull(err) || bytes === 0) throw err
+      if (!isRetry) warn(`keeps only the values that were used last: ${messageOf(err)}`)
+      await this.#write(others, end, Math.floor(Math.min(bytes, maxBytes) * RETRY_SHARE), true)
+    }
+  }
+
+  get #life (): Life {
+    return { id: this.#init.self, began: this.#began }
+  }
+
+  async #orWarn (what: string, work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+    } catch (err) {
+      this.#init.warn(`${what}: ${messageOf(err)}`)
+    }
+  }
+}
+
+function * inTurns (groups: ReadonlyMap<string, KeptGroup>): Generator<{ group: string, key: string }> {
+  const sources = new Map(Array.from(groups, ([group, { memory }]) => [group, memory.left()[Symbol.iterator]()]))
+  while (sources.size > 0) {
+    for (const [group, left] of sources) {
+      const next = left.next()
+      if (next.done === true) sources.delete(group)
+      else yield { group, key: next.value.key }
+    }
+  }
+}
+
+// ---- names in the folder ----
+
+/** The name of a mark, or of what a stopped process has left. */
+const LIFE = /^(\d+)(?:\.alive|-(\d+)\.values)\.(\w+)$/
+
+/** Whether a path names what a stopped process has left. */
+export function isLeft (path: string): boolean {
+  return livesIn([path]).some(isEnded)
+}
+
+function partName ({ id, began }: Life): string {
+  return `${began}.part.${id}`
+}
+
+function aliveName ({ id, began }: Life): string {
+  return `${began}.alive.${id}`
+}
+
+function endedName ({ id, began, ended }: Required<Life>): string {
+  return `${began}-${ended}.values.${id}`
+}
+
+/** The file name for a group. It is a hash, because a group's name may have characters that a file name may not. */
+function fileOf (group: string): string {
+  return createHash('sha256').update(group).digest('hex').slice(0, 32)
+}
+
+/** One life for each process that has a path here. If a process has both an end and a mark, the end counts. */
+function livesIn (paths: readonly string[]): Life[] {
+  const lives = new Map<string, Life>()
+  for (const path of paths) {
+    const [, began, ended, id] = LIFE.exec(path) ?? []
+    if (id === undefined) continue
+    const life = { id, began: Number(began) }
+    if (ended !== undefined) lives.set(nameOfLife(life), { ...life, ended: Number(ended) })
+    else if (!lives.has(nameOfLife(life))) lives.set(nameOfLife(life), life)
+  }
+  return [...lives.values()]
+}
+
+function isEnded (life: Life): life is Required<Life> {
+  return life.ended !== undefined
+}
+
+function nextNumber (lives: readonly Life[]): number {
+  return 1 + Math.max(0, ...lives.map(({ began, ended = began }) => Math.max(began, ended)))
+}

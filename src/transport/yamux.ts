@@ -1,0 +1,185 @@
+// Adds limits that libp2p's connections lack below our streams. Yamux buffers a frame of any announced length before it
+// checks the stream's window; it queues data without limit for a peer
+// that does not read; and a stream may bring megabytes before its protocol is chosen. This file also fixes one bug:
+// a stream that is opened just when its connection closes throws where nobody can catch it, which ends the process.
+//
+// libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their internals are as
+// expected. Otherwise, with another muxer for example, it touches nothing.
+
+import { MAX_CONNECTION_BYTES } from '../util/constants.js'
+import { ProtocolViolationError } from '../api/errors.js'
+import { limitNegotiation } from './early-limits.js'
+import { lapsed } from './lapsed.js'
+import { shortenWay } from './short-cut.js'
+import type { NegotiationLimits } from './early-limits.js'
+import type { Connection, Stream } from '@libp2p/interface'
+
+/** What is relied on of `libp2p` 3, `@libp2p/yamux` 8 and `@libp2p/utils` 7, beside the public interface. */
+interface KnownConnection {
+  maConn: BufferedWriter
+  muxer: {
+    maConn: BufferedWriter
+    /** Absent = Yamux's own. */
+    streamOptions?: { maxStreamWindowSize?: number } | undefined
+    send: (bytes: Uint8Array | object) => boolean
+    onData: (data: Uint8Array) => void
+    /** Creates a stream, whichever end opens it. */
+    _newStream: (...args: unknown[]) => Stream
+    streams: Stream[]
+    /** Holds the received bytes of an incomplete frame. */
+    decoder: { buffer: { byteLength: number, subarray: (start: number, end: number) => Uint8Array } }
+  }
+}
+
+/** A connection that aborts itself when more than `maxWriteBufferLength` bytes wait to be written. */
+interface BufferedWriter { maxWriteBufferLength?: number, writableNeedsDrain?: boolean, socket?: { destroy?: () => void } }
+
+const HEADER_BYTES = 12
+const LENGTH_AT = 8
+const TYPE_AT = 1
+const DATA = 0
+const WINDOW_UPDATE = 1
+/** Yamux's default for the most bytes in flight on a stream, and so for the longest frame. */
+const USUAL_WINDOW = 16 * 1024 * 1024
+/**
+ * Streams stop sending while their connection is full, but Yamux still answers pings and resets streams. Each such
+ * frame takes far more memory than its 12 bytes, so MAX_CONNECTION_BYTES alone would not bound them.
+ */
+const MAX_QUEUED_FRAMES = 20_000
+
+export interface Limits extends NegotiationLimits {
+  /** The connection has just opened. The existing streams of an older connection are past their negotiation, and are left alone. */
+  isNew: boolean
+  /** Called when the peer has exceeded a limit, which ends its stream or connection. */
+  onExcess: (err: ProtocolViolationError) => void
+}
+
+/** @returns whether the connection's internals are as expected, so that the limits apply */
+export function limitConnection (connection: Connection, { isNew, isHandled, onExcess }: Limits): boolean {
+  const known = connection as unknown as Partial<KnownConnection>
+  if (!isKnown(known)) {
+    if (connection.multiplexer === '/yamux/1.0.0') lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
+    return false
+  }
+  known.maConn.maxWriteBufferLength = known.muxer.maConn.maxWriteBufferLength = MAX_CONNECTION_BYTES
+  connection.addEventListener('close', ({ error }) => {
+    if (error?.name === 'StreamBufferError') onExcess(new ProtocolViolationError('it does not read what it asked for'))
+  }, { once: true })
+  // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait for it
+  connection.addEventListener('close', () => { known.maConn?.socket?.destroy?.() }, { once: true })
+  limitFrames(known.muxer, onExcess)
+  guardSend(known.muxer, connection)
+  limitStreams(known.muxer, isNew, { isHandled, onExcess })
+  shortenWay(connection)
+  return true
+}
+
+function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolViolationError) => void): void {
+  const { decoder, streamOptions } = muxer
+  const most = streamOptions?.maxStreamWindowSize ?? USUAL_WINDOW
+  const onData = muxer.onData.bind(muxer)
+  muxer.onData = data => {
+    try {
+      onData(data)
+    } catch (err) {
+      if (err instanceof ProtocolViolationError) onExcess(err)
+      throw err
+    }
+    if (decoder.buffer.byteLength < HEADER_BYTES) return
+    const header = decoder.buffer.subarray(0, HEADER_BYTES)
+    const length = new DataView(header.buffer, header.byteOffset).getUint32(LENGTH_AT)
+    if (header[TYPE_AT] !== DATA || length <= most) return
+    const err = new ProtocolViolationError(`a frame of the multiplexer that announces ${length} bytes, expected at most ${most}`)
+    onExcess(err)
+    // the muxer ends the connection
+    throw err
+  }
+}
+
+/**
+ * Bounds the frames that wait for a peer that does not read. Also ignores the error of sending a window update on a
+ * closed connection, where the update no longer matters.
+ */
+function guardSend (muxer: KnownConnection['muxer'], connection: Connection): void {
+  const send = muxer.send.bind(muxer)
+  let queued = 0
+  muxer.send = bytes => {
+    if (muxer.maConn.writableNeedsDrain !== true) queued = 0
+    else if (++queued === MAX_QUEUED_FRAMES) hangUp(connection, new ProtocolViolationError('it does not read'))
+    try {
+      return send(bytes)
+    } catch (err) {
+      const isUpdate = bytes instanceof Uint8Array && bytes.length === HEADER_BYTES && bytes[TYPE_AT] === WINDOW_UPDATE
+      if (isUpdate && (err as Error).name === 'StreamStateError') return true
+      throw err
+    }
+  }
+}
+
+function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: NegotiationLimits): void {
+  const newStream = muxer._newStream.bind(muxer)
+  muxer._newStream = (...args) => {
+    const stream = newStream(...args)
+    limitNegotiation(stream, limits)
+    saveWindowUpdates(stream)
+    return stream
+  }
+  // libp2p has created these streams already, but has not read from them yet
+  if (isNew) for (const stream of muxer.streams) limitNegotiation(stream, limits)
+}
+
+function isKnown (connection: Partial<KnownConnection>): connection is KnownConnection {
+  const { maConn, muxer } = connection
+  return maConn !== undefined && typeof muxer?.maConn === 'object' && typeof muxer.send === 'function' && typeof muxer.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) &&
+    typeof muxer.decoder?.buffer?.byteLength === 'number' && typeof muxer.decoder.buffer.subarray === 'function'
+}
+
+// ---- updates of the window ----
+
+/** What is relied on of `@libp2p/yamux` 8, beside the public interface. */
+interface YamuxStream {
+  /** 0 = the stream's next frame opens it at the other end. */
+  state: number
+  /** Bytes that the other end may have under way in all, and those of them that it may still send. */
+  recvWindow: number
+  recvWindowCapacity: number
+  /** Gives the other end the whole window again, unless that would change nothing. */
+  sendWindowUpdate: () => void
+}
+
+const INIT = 0
+const saving = new WeakSet<Stream>()
+
+/**
+ * Yamux sends a window update for every frame that it reads. Each update is encrypted, written and read like any other frame, which is half the work of a node
+ * with small requests. With this patch, Yamux sends an update only when half of the window is used up, as Go's implementation does.
+ *
+ * @returns whether the stream's internals are as expected, so that the patch applies
+ */
+export function saveWindowUpdates (stream: Stream): boolean {
+  const yamux = stream as Partial<YamuxStream>
+  if (!isKnownStream(yamux)) {
+    if (stream.constructor.name === 'YamuxStream') lapsed('@libp2p/yamux', 'small requests cost up to twice as much')
+    return false
+  }
+  if (saving.has(stream)) return true
+  saving.add(stream)
+  const sendWindowUpdate = yamux.sendWindowUpdate.bind(yamux)
+  yamux.sendWindowUpdate = () => {
+    if (yamux.state === INIT || yamux.recvWindowCapacity <= yamux.recvWindow / 2) sendWindowUpdate()
+  }
+  return true
+}
+
+function isKnownStream (stream: Partial<YamuxStream>): stream is YamuxStream {
+  return typeof stream.state === 'number' && typeof stream.sendWindowUpdate === 'function' && typeof stream.recvWindow === 'number' && typeof stream.recvWindowCapacity === 'number'
+}
+
+/** Aborts a connection in any state. If the connection closed just as it got its multiplexer, `abort` cannot send its goodbye and throws, but the connection has ended anyway. */
+export function hangUp (connection: Connection, reason: Error): void {
+  try {
+    connection.abort(reason)
+  } catch (err) {
+    connection.log('it had closed before it was ended - %e', err)
+  }
+}

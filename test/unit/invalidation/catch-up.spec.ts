@@ -1,0 +1,176 @@
+import { expect } from 'chai'
+import { CatchUp } from '../../../src/invalidation/catch-up.js'
+import { RecentRemovals } from '../../../src/invalidation/removal-memory.js'
+import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
+import { FakeClock, settled } from '../../support/fake-clock.js'
+import { fakeLog } from '../../support/fake-log.js'
+import { rejection } from '../../support/thrown.js'
+import { announced, FakeGroup, FakeNetwork, keys, textOf } from './fake-network.js'
+import type { Announced } from '../../../src/rpc/wire/removal.js'
+
+function start (): { clock: FakeClock, network: FakeNetwork, groups: { g: FakeGroup, other: FakeGroup }, learnt: string[], recent: RecentRemovals, catchUp: CatchUp } {
+  const clock = new FakeClock()
+  const network = new FakeNetwork('me', 'b')
+  const groups = { g: new FakeGroup(), other: new FakeGroup() }
+  const learnt: string[] = []
+  const recent = new RecentRemovals()
+  const learn = (missed: readonly Announced[]): void => { learnt.push(...missed.map(({ removal }) => textOf(removal))) }
+  return { clock, network, groups, learnt, recent, catchUp: new CatchUp({ named: () => ['b', 'c'], network, groups: new Map(Object.entries(groups)), recent, learn, clock, log: fakeLog() }) }
+}
+
+describe('catching up with a member', () => {
+  it('takes in what it says was missed, in its order', async () => {
+    const { network, learnt, catchUp } = start()
+    network.onCatchUp = async () => [announced(keys('k', 'l')), announced({ kind: 'tag', group: 'other', tag: 't' }), announced(keys('m'))]
+    await catchUp.after('b', 5)
+    expect(learnt).to.deep.equal(['k,l', 'tag t', 'm'])
+  })
+
+  it('drops everything when it cannot say', async () => {
+    const { network, groups, catchUp } = start()
+    network.onCatchUp = async () => 'all'
+    await catchUp.after('b', 5)
+    expect([groups.g.done, groups.other.done]).to.deep.equal([['forget all'], ['forget all']])
+  })
+
+  it('ends the leases it granted when it drops everything, and has missed nothing then: there is no end to it otherwise', async () => {
+    const { clock, network, catchUp } = start()
+    network.contacts.set('b', 0)
+    clock.jump(1_000)
+    network.onCatchUp = async () => 'all'
+    await catchUp.with('b')
+    clock.jump(10)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up b 10'])
+  })
+
+  it('asks for the time since its last contact, or since there was anything to miss', async () => {
+    const { clock, network, catchUp } = start()
+    clock.jump(1_000)
+    catchUp.start()
+    clock.jump(500)
+    await catchUp.with('b')
+    network.contacts.set('b', 1_300)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['catch-up b 500', 'catch-up b 200'])
+  })
+
+  it('asks for the time before its start as well, where it has values from then', async () => {
+    const { clock, network, catchUp } = start()
+    clock.jump(60_000)
+    catchUp.start()
+    catchUp.holdSince(20_000)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['catch-up b 20000'])
+  })
+
+  it('asks whom it never heard of at its start for all that is remembered: what it took over since may have been removed there before', async () => {
+    const { clock, network, catchUp } = start()
+    clock.jump(1_000)
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(2 * LEASE)
+    catchUp.onJoin('c')
+    await catchUp.with('b')
+    await catchUp.with('c')
+    expect(network.done).to.deep.equal([`catch-up b ${2 * LEASE}`, `catch-up c ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
+  })
+
+  it('asks a peer that nobody had named when it took over values for all that is remembered, however soon they meet', async () => {
+    const { clock, network, catchUp } = start()
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(100)
+    await catchUp.with('before')
+    catchUp.onTakeOver()
+    for (const id of ['c', 'after']) {
+      catchUp.onJoin(id)
+      await catchUp.with(id)
+    }
+    expect(network.done).to.deep.equal(['catch-up before 100', 'catch-up c 100', `catch-up after ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
+  })
+
+  it('drops its values where that peer remembers too little, and then asks it for the time since its own start', async () => {
+    const { clock, network, catchUp } = start()
+    const answers = ['all' as const]
+    network.onCatchUp = async () => answers.pop() ?? []
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(100)
+    catchUp.onTakeOver()
+    for (const id of ['late', 'later']) await catchUp.with(id)
+    expect(network.done.filter(line => line.startsWith('catch-up'))).to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
+    expect(catchUp.drops).to.equal(1)
+  })
+
+  it('asks for all the time without contact although it has dropped everything meanwhile: what it took over since may be older', async () => {
+    const { clock, network, catchUp } = start()
+    network.contacts.set('b', 0)
+    clock.jump(1_000)
+    catchUp.dropAll()
+    clock.jump(10)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['revoke', 'catch-up b 1010'])
+  })
+
+  it('asks nobody for the time before it started, also when it starts again', async () => {
+    const { clock, network, catchUp } = start()
+    network.contacts.set('b', 0)
+    clock.jump(1_000_000)
+    catchUp.start()
+    catchUp.onJoin('b')
+    clock.jump(7)
+    await catchUp.with('b')
+    expect(network.done).to.deep.equal(['catch-up b 7'])
+  })
+
+  it('asks all others only for the time since it dropped everything when one of them could not say', async () => {
+    const { clock, network, catchUp } = start()
+    clock.jump(1_000)
+    network.onCatchUp = async () => 'all'
+    await catchUp.with('b')
+    clock.jump(10)
+    network.onCatchUp = async () => []
+    await catchUp.with('c')
+    expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up c 10'])
+  })
+
+  it('asks once at a time, however many wait, and anew afterwards', async () => {
+    const { network, catchUp } = start()
+    const answer = Promise.withResolvers<[]>()
+    network.onCatchUp = () => answer.promise
+    const waits = [catchUp.with('b'), catchUp.with('b'), catchUp.with('c')]
+    expect(network.done).to.deep.equal(['catch-up b 0', 'catch-up c 0'])
+    answer.resolve([])
+    await Promise.all(waits)
+    await catchUp.with('b')
+    expect(network.done).to.have.length(3)
+  })
+
+  it('fails when it does not answer in time, or at all; it may be asked again then', async () => {
+    const { clock, network, learnt, catchUp } = start()
+    network.onCatchUp = () => new Promise(() => {})
+    const late = rejection(catchUp.with('b'))
+    await clock.advance(CATCH_UP_TIMEOUT - 1)
+    expect(clock.timers).to.equal(1)
+    await clock.advance(1)
+    expect((await late).name).to.equal('PeerUnreachableError')
+    network.onCatchUp = async () => { throw new Error('no stream') }
+    expect((await rejection(catchUp.with('b'))).message).to.equal('no stream')
+    network.onCatchUp = async () => [announced(keys('k'))]
+    await catchUp.with('b')
+    expect([learnt, clock.timers]).to.deep.equal([['k'], 0])
+  })
+
+  it('does not forget what an answer says that comes too late: it was given up by then', async () => {
+    const { clock, network, learnt, catchUp } = start()
+    const answer = Promise.withResolvers<Announced[]>()
+    network.onCatchUp = () => answer.promise
+    const late = rejection(catchUp.with('b'))
+    await clock.advance(CATCH_UP_TIMEOUT)
+    await late
+    answer.resolve([announced(keys('k'))])
+    await settled()
+    expect(learnt).to.deep.equal([])
+  })
+})

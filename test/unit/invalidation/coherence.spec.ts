@@ -1,0 +1,254 @@
+// What a process asks of the others that was frozen, and perhaps given up by them meanwhile.
+
+import { expect } from 'chai'
+import { Coherence } from '../../../src/invalidation/coherence.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/constants.js'
+import { heldMemory } from '../../fuzz/memory.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { fakeLog } from '../../support/fake-log.js'
+import { seeded } from '../../support/seeds.js'
+import { rejection } from '../../support/thrown.js'
+import { announced, FakeGroup, FakeNetwork, keys } from './fake-network.js'
+import type { Announced, Replacement } from '../../../src/rpc/wire/removal.js'
+
+const FROZEN = 10_000
+
+describe('a process that wants to take values up', () => {
+  /** b refuses at once to say what was missed, until `from`. */
+  const begin = (from: number) => {
+    const clock = new FakeClock()
+    const network = new FakeNetwork('b', 'me')
+    const group = new FakeGroup()
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    coherence.start()
+    network.onCatchUp = async () => {
+      // without pauses this clock would never go on
+      if (clock.now() < from && network.done.length < 1_000) throw new Error('it cannot be reached')
+      return []
+    }
+    return { clock, network, coherence, mayTake: coherence.mayTakeOver() }
+  }
+
+  it('lets its event loop turn between two questions to a member that cannot be asked', async () => {
+    const { clock, network, coherence, mayTake } = begin(500)
+    await clock.advance(600)
+    expect([await mayTake, network.done.length]).to.deep.equal([true, 4])
+    coherence.stop()
+  })
+
+  it('gives up after a lease', async () => {
+    const { clock, coherence, mayTake } = begin(Infinity)
+    await clock.advance(LEASE)
+    expect(await mayTake).to.equal(false)
+    coherence.stop()
+  })
+})
+
+describe('a process that wakes', () => {
+  /** b cannot be asked before `from` milliseconds have passed; c can. */
+  const wake = async (from: number, isGone = false) => {
+    const clock = new FakeClock()
+    const network = new FakeNetwork('b', 'c', 'me')
+    const group = new FakeGroup()
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    coherence.start()
+    await clock.advance(MAX_STANDSTILL)
+    if (isGone) network.gone.add('b')
+    network.onCatchUp = async id => {
+      if (id === 'b' && clock.now() < MAX_STANDSTILL + FROZEN + from) throw new Error('the peer closed the stream')
+      return id === 'b' ? [announced(keys('k'))] : []
+    }
+    await clock.sleep(FROZEN)
+    return { clock, network, group, coherence, isBack: () => clock.now() < coherence.standing.until, asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
+  }
+
+  it('goes on asking one that has cut their connections, for what it missed by then, and has dropped nothing', async () => {
+    const { clock, group, isBack, asked, coherence } = await wake(700)
+    expect([isBack(), asked('c').length]).to.deep.equal([false, 1])
+    await clock.advance(700)
+    expect(isBack(), 'too early').to.equal(false)
+    await clock.advance(100)
+    expect(isBack()).to.equal(true)
+    const first = Number(asked('b')[0]?.split(' ')[2])
+    expect(asked('b').map(what => Number(what.split(' ')[2]) - first)).to.deep.equal([0, 200, 400, 600, 800])
+    expect(group.done).to.deep.equal(['detach all', 'forget k'])
+    coherence.stop()
+  })
+
+  it('drops everything when that one cannot be asked for so long, and goes on asking it all the same', async () => {
+    const { clock, group, network, isBack, asked, coherence } = await wake(CATCH_UP_TIMEOUT + 1_000)
+    await clock.advance(CATCH_UP_TIMEOUT)
+    expect(isBack()).to.equal(true)
+    expect(group.done).to.include('forget all')
+    expect(group.done).to.not.include('forget k')
+    expect(network.done).to.include('revoke')
+    await clock.advance(2_000)
+    expect(group.done).to.include('forget k')
+    const { length } = asked('b')
+    expect(network.done).to.not.include('ping b')
+    await clock.advance(LEASE)
+    expect(network.done, 'it may still be no member to that one').to.include('ping b')
+    await clock.advance(REJOIN_TIME)
+    expect(asked('b')).to.have.length(length)
+    coherence.stop()
+  })
+
+  it('asks nobody twice who is gone', async () => {
+    const { isBack, asked, coherence } = await wake(Infinity, true)
+    expect([isBack(), asked('b').length]).to.deep.equal([true, 1])
+    coherence.stop()
+  })
+
+  describe('and finds nobody who could tell what it missed', () => {
+    /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
+    const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
+      const clock = new FakeClock()
+      const network = new FakeNetwork('b', 'me')
+      const group = new FakeGroup()
+      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+      coherence.start()
+      await clock.advance(MAX_STANDSTILL)
+      network.onCatchUp = async () => { throw new Error('connection refused') }
+      await end(clock, network, coherence)
+      expect(clock.now()).to.be.lessThan(coherence.standing.until)
+      coherence.stop()
+      return group.done
+    }
+    const sayGoodbye = (network: FakeNetwork, coherence: Coherence): void => {
+      network.ring = ['me']
+      coherence.onLost('b')
+    }
+
+    it('drops everything: others may have come, and removed what it has, before the last one ended that it knew', async () => {
+      expect(await wakeAlone(async (clock, network) => {
+        network.gone.add('b')
+        await clock.sleep(FROZEN)
+      })).to.include('forget all')
+    })
+
+    it('does so when the goodbye of the last one is the first that it hears', async () => {
+      expect(await wakeAlone(async (clock, network, coherence) => {
+        const asleep = clock.sleep(FROZEN)
+        sayGoodbye(network, coherence)
+        await asleep
+      })).to.include('forget all')
+    })
+
+    it('keeps everything when it was alone before', async () => {
+      expect(await wakeAlone(async (clock, network, coherence) => {
+        sayGoodbye(network, coherence)
+        await clock.advance(MAX_STANDSTILL)
+        await clock.sleep(FROZEN)
+      })).to.deep.equal(['detach all'])
+    })
+  })
+
+  it('stays in touch with those that may have given it up, so that they tell it what is removed until it is a member again', async () => {
+    const { clock, network, coherence } = await wake(0)
+    const pings = (): number => network.done.filter(what => what === 'ping b').length
+    for (let passed = LEASE / 2; passed <= REJOIN_TIME; passed += LEASE / 2) {
+      await clock.advance(LEASE / 2)
+      expect(pings()).to.equal(passed / (LEASE / 2))
+    }
+    await clock.advance(10 * LEASE)
+    expect(pings()).to.equal(REJOIN_TIME / (LEASE / 2))
+    coherence.stop()
+  })
+
+  it('does so once, however often it was frozen', async () => {
+    const { clock, network, coherence } = await wake(0)
+    await clock.sleep(FROZEN)
+    await clock.advance(LEASE)
+    const before = network.done.length
+    await clock.advance(LEASE)
+    expect(network.done.slice(before).filter(what => what === 'ping b').length).to.equal(2)
+    coherence.stop()
+  })
+
+  it('does not when one is no member any more, or the node stops', async () => {
+    const { clock, network, coherence } = await wake(0)
+    network.ring = ['b', 'me']
+    await clock.advance(LEASE)
+    expect(network.done.filter(what => what.startsWith('ping'))).to.deep.equal(['ping b', 'ping b'])
+    coherence.stop()
+    await clock.advance(LEASE)
+    expect(network.done.filter(what => what.startsWith('ping')).length).to.equal(2)
+    expect(clock.timers).to.equal(0)
+  })
+})
+
+const REPLACEMENT: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+
+/** Whose process stands still: no timer runs meanwhile. */
+class Freezing extends FakeClock {
+  slept = 0
+
+  override now (): number {
+    return super.now() + this.slept
+  }
+}
+
+describe('a value to be set that lies at its owner while that is frozen', () => {
+  const cases: Array<[string, () => Promise<Announced[] | 'all'>, boolean]> = [
+    ['is stored when nobody else has seen to it', async () => [], true],
+    ['is not stored when another owner has seen to it meanwhile', async () => [{ ticket: 7, removal: keys('k') }], false],
+    ['is not stored when too much was missed to say', async () => 'all', false],
+    ['is not stored when nobody can be asked', () => Promise.reject(new Error('no answer')), false]
+  ]
+  for (const [what, onCatchUp, isStored] of cases) {
+    it(what, async () => {
+      const clock = new Freezing()
+      const network = new FakeNetwork('me', 'b')
+      const group = new FakeGroup()
+      network.onCatchUp = onCatchUp
+      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+      coherence.start()
+      clock.slept = MAX_STANDSTILL + 1
+      const served = coherence.serveSet(7, REPLACEMENT, 'owner')
+      // for so long it goes on asking
+      await clock.advance(CATCH_UP_TIMEOUT)
+      await served
+      expect(network.done[0]).to.equal(`catch-up b ${MAX_STANDSTILL + 1}`)
+      expect(group.done.includes('store k')).to.equal(isStored)
+      coherence.stop()
+    })
+  }
+})
+
+describe('a removal under way when the node stops', () => {
+  it('is rejected: a node without members has nobody to tell, which is not to pass for having told everybody', async () => {
+    const network = new FakeNetwork('b', 'me')
+    network.onRemove = () => new Promise(() => {})
+    const group = new FakeGroup()
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock: new FakeClock(), random: seeded(1), log: fakeLog() })
+    coherence.start()
+    const removals = [coherence.remove(keys('k')), coherence.remove({ kind: 'all', group: 'g' })].map(rejection)
+    network.ring = ['me']
+    coherence.stop()
+    expect((await Promise.all(removals)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
+    expect((await rejection(coherence.remove(keys('k')))).name).to.equal('NotStartedError')
+  })
+
+  it('[long] leaves nothing behind once it is done, although the node runs on', async () => {
+    const network = new FakeNetwork('me')
+    const group = new FakeGroup()
+    const clock = new FakeClock()
+    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    coherence.start()
+    const remove = async (count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) {
+        await coherence.remove({ kind: 'all', group: 'g' })
+        clock.jump(10)
+      }
+    }
+    // the log and the tickets are full then
+    await remove(40_000)
+    group.done.length = 0
+    const before = await heldMemory()
+    await remove(40_000)
+    group.done.length = 0
+    // it was 500 bytes for each
+    expect(await heldMemory() - before).to.be.lessThan(5)
+    coherence.stop()
+  })
+})

@@ -1,0 +1,132 @@
+// A cluster as the rules of coherence see it, whose answers a test gives.
+
+import { peerIdFromString } from '@libp2p/peer-id'
+import type { Lease } from '../../../src/store/lease.js'
+import { digestOf } from '../../../src/invalidation/announcer.js'
+import type { Forgetful, Ring } from '../../../src/invalidation/network.js'
+import type { Other, Others } from '../../../src/rpc/port.js'
+import type { Message } from '../../../src/rpc/wire/messages.js'
+import type { Announced, Hop, Removal, Replacement, Ticket } from '../../../src/rpc/wire/removal.js'
+
+export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
+
+export class FakeNetwork implements Ring, Others {
+  readonly self = 'me'
+  readonly waiting = 0
+  /** Owner first, then its successor. This node may be among them. */
+  ring: string[]
+  readonly held = new Map<string, number>()
+  readonly leases = new Map<string, Lease>()
+  readonly contacts = new Map<string, number>()
+  /** Whether this node owned the keys until a moment ago. */
+  wasOwner = false
+  readonly gone = new Set<string>()
+  /** Who is no member, but has a stream. */
+  readonly strangers = new Set<string>()
+  /** What happened, as 'forget b 7', 'cut b'. */
+  readonly done: string[] = []
+  /** How old the contact had to be that was cut last. */
+  cutSince: number | undefined
+  /** What members do when they are told of a removal, or asked to see to one. */
+  onForget: (id: string) => Promise<void> = async () => {}
+  onRemove: (id: string) => Promise<number> = async () => digestOf(this.ring)
+  onSet: (id: string) => Promise<number> = async () => digestOf(this.ring)
+  /** An owner has seen to it, and tells this node as one of its members. */
+  onTold: (from: string, ticket: Ticket, removal: Removal) => Promise<void> = async () => {}
+  onCatchUp: (id: string) => Promise<Announced[] | 'all'> = async () => []
+
+  constructor (...ring: string[]) {
+    this.ring = ring
+  }
+
+  has (id: string): boolean { return this.ring.includes(id) }
+  others (): string[] { return this.ring.filter(id => id !== this.self) }
+  owner (_key: string): string | undefined { return this.ring[0] }
+  successor (_key: string): string | undefined { return this.ring[1] }
+  holders (): ReadonlyMap<string, number> { return this.held }
+  asked (): Other[] { return [...this.strangers].map(id => this.peer(id)) }
+  endLeases (): void { this.done.push('revoke') }
+
+  peer (id: string): Other {
+    return {
+      id,
+      peerId: PEER_ID,
+      maxTags: 64,
+      lease: this.leases.get(id),
+      lastContact: this.contacts.get(id),
+      isGone: this.gone.has(id),
+      ask: nobodyAsks,
+      fetch: nobodyAsks,
+      touch: nobodyAsks,
+      call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
+      reached: () => { this.done.push(`retry ${id}`) },
+      avoid: (_reason, since) => {
+        this.done.push(`cut ${id}`)
+        this.cutSince = since
+      },
+      endStreams: () => {
+        this.done.push(`part with ${id}`)
+        this.strangers.delete(id)
+      }
+    }
+  }
+
+  async #answer (id: string, kind: string, question: unknown): Promise<unknown> {
+    const { ticket, removal, replacement, hop } = (question ?? {}) as { ticket: Ticket, removal: Removal, replacement: Replacement, hop: Hop } | Record<string, undefined>
+    switch (kind) {
+      case 'ping': return void this.done.push(`ping ${id}`)
+      case 'store': return void this.done.push(`store ${id} ${hop} ${replacement?.key}`)
+      case 'forget':
+        this.done.push(`forget ${id} ${ticket}`)
+        return this.onForget(id)
+      case 'catch_up':
+        this.done.push(`catch-up ${id} ${question as number}`)
+        return this.onCatchUp(id)
+      case 'remove':
+      case 'set': {
+        const told = removal ?? keys(replacement?.key ?? '')
+        this.done.push(`${kind} ${id} ${hop} ${textOf(told)}`)
+        const digest = await (kind === 'set' ? this.onSet(id) : this.onRemove(id))
+        await this.onTold(id, ticket as Ticket, told)
+        return digest
+      }
+      default: throw new Error(`nobody asks for ${kind} here`)
+    }
+  }
+}
+
+function nobodyAsks (): never {
+  throw new Error('the rules of coherence ask for no values')
+}
+
+export function textOf (removal: Removal): string {
+  return removal.kind === 'keys' ? removal.keys.join() : removal.kind === 'tag' ? `tag ${removal.tag}` : 'all'
+}
+
+let tickets = 0
+
+/** Under a ticket that no other one has. */
+export const announced = (removal: Removal): Announced => ({ ticket: ++tickets, removal })
+
+export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g', keys })
+
+/** A group that only remembers what it was told. */
+export class FakeGroup implements Forgetful {
+  readonly done: string[] = []
+  hasAnswered = true
+
+  forget (removal: Removal): void { this.done.push(`forget ${textOf(removal)}`) }
+  forgetCopies (removal: Removal): void { this.done.push(`forget copies ${textOf(removal)}`) }
+  copied (): undefined {}
+
+  store ({ key }: Replacement): void { this.done.push(`store ${key}`) }
+  detachAll (): void { this.done.push('detach all') }
+}
+
+/** Whether a promise has settled by now. */
+export function watch (promise: Promise<unknown>): { isOver: boolean } {
+  const watched = { isOver: false }
+  const over = (): void => { watched.isOver = true }
+  promise.then(over, over)
+  return watched
+}

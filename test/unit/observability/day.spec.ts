@@ -1,0 +1,31 @@
+// The last day of a cluster, as its page shows it.
+
+import { expect } from 'chai'
+import { Day, sumOf } from '../../../src/observability/day.js'
+import { NOTHING } from '../../../src/observability/rates.js'
+
+const busy = { gets: 1_234, hits: 1_000, loads: 12.5, loadErrors: 0, peerErrors: 0.02, cached: 5_000_000_000, median: 0, p99: 31 }
+
+describe('the last day', () => {
+  it('takes 16 bytes a minute, and tells each number to a thousandth', () => {
+    const day = new Day()
+    for (let minute = 0; minute < 2_000; minute++) day.add(minute < 1_999 ? NOTHING : busy)
+    expect(day.bytes).to.have.length(24 * 60 * 16)
+    const told = sumOf([day.bytes])
+    expect(told[0]).to.deep.equal(NOTHING)
+    for (const [name, value] of Object.entries(busy)) expect(told.at(-1)?.[name as 'gets'], name).to.be.closeTo(value, value / 1_000)
+  })
+
+  it('is the sum of all members up to now, however long each is there, with those that have left', () => {
+    const [old, young, gone] = [new Day(), new Day(), new Day()]
+    for (let minute = 0; minute < 10; minute++) old.add({ ...busy, gets: 100, p99: 5 })
+    for (let minute = 0; minute < 3; minute++) young.add({ ...busy, gets: 10, p99: null, median: null })
+    for (let minute = 0; minute < 5; minute++) gone.add({ ...busy, gets: 1, p99: 7 })
+    young.take(gone.bytes)
+    const told = sumOf([old.bytes, young.bytes])
+    expect(told.map(minute => Math.round(minute?.gets ?? 0))).to.deep.equal([100, 100, 100, 100, 100, 101, 101, 111, 111, 111])
+    expect(told.map(minute => Math.round(minute?.p99 ?? 0))).to.deep.equal([5, 5, 5, 5, 5, 7, 7, 7, 7, 7])
+    young.take(new Uint8Array(24 * 60 * 16 + 7))
+    expect(sumOf([young.bytes])).to.have.length(24 * 60)
+  })
+})

@@ -1,0 +1,142 @@
+import { expect } from 'chai'
+import { MemberEvents } from '../../../src/observability/member-events.js'
+import { FakeClock } from '../../support/fake-clock.js'
+
+describe('what a member remembers of the others', () => {
+  const one = (name: string): { name: string, id: string } => ({ name, id: `id of ${name}` })
+
+  it('is who is missing, until the same one comes back, or a new one takes its place', async () => {
+    const clock = new FakeClock()
+    const events = new MemberEvents(clock)
+    await clock.advance(60_000)
+    for (const name of ['m1', 'm2', 'm3']) events.note('fail', one(name))
+    await clock.advance(40_000)
+    expect(events.note('join', one('m2'))).to.deep.equal({ name: 'm2', ago: 40_000 })
+    expect(events.note('join', one('new'))).to.deep.equal({ name: 'm1', ago: 40_000 })
+    expect(events.tell().missing.map(({ name }) => name)).to.deep.equal(['m3'])
+    events.note('dismiss', one('m3'))
+    expect(events.note('join', one('another'))).to.equal(undefined)
+    expect(events.tell().missing).to.deep.equal([])
+    expect(events.tell().events.map(({ kind }) => kind)).to.deep.equal(['join', 'dismiss', 'join', 'join', 'fail', 'fail', 'fail'])
+  })
+
+  it('is who is missing, though another one is restarted in order', () => {
+    const events = new MemberEvents(new FakeClock())
+    events.note('fail', one('dead'))
+    events.note('leave', one('m1'))
+    expect([events.note('join', one('m1')), events.missing]).to.deep.equal([undefined, 1])
+    expect(events.note('join', one('new'))?.name).to.equal('dead')
+  })
+
+  describe('with newcomers of weight 0', () => {
+    const asker = (id: string): { name: string, id: string, weight: number } => ({ name: id, id, weight: 0 })
+    let clock: FakeClock
+    let events: MemberEvents
+    beforeEach(() => {
+      clock = new FakeClock()
+      events = new MemberEvents(clock)
+    })
+
+    it('is who is missing again once a script has left, or has stayed without taking a place', async () => {
+      events.note('fail', one('dead'))
+      events.note('join', asker('script'))
+      expect(events.missing).to.equal(0)
+      events.note('leave', asker('script'))
+      expect(events.missing).to.equal(1)
+      events.note('join', asker('app'))
+      await clock.advance(90_000)
+      expect(events.tell().missing.map(({ name }) => name)).to.deep.equal(['dead'])
+    })
+
+    it('is who is missing at once, though members that only ask have come a moment before', async () => {
+      events.note('join', asker('app'))
+      await clock.advance(1)
+      events.note('fail', one('store'))
+      expect(events.missing).to.equal(1)
+    })
+
+    it('is nobody once the newcomer has a place of its own, but not that of a member that stops', async () => {
+      events.note('fail', one('dead'))
+      for (const name of ['heir', 'new']) events.note('join', asker(name))
+      expect(events.onRing('heir', 'stopping')).to.equal(undefined)
+      await clock.advance(60_000)
+      expect(events.onRing('new', 'new')).to.deep.equal({ name: 'dead', ago: 60_000 })
+      await clock.advance(60_000)
+      expect(events.missing).to.equal(0)
+    })
+
+    for (const self of [false, true]) {
+      for (const order of ['before', 'after']) {
+        it(`is nobody where ${self ? 'this member' : 'a newcomer'} has waited, and takes a place ${order} the death is known`, async () => {
+          if (self) events.onRing('new', undefined, self)
+          else events.note('join', asker('new'))
+          await clock.advance(3_000)
+          if (order === 'before') events.onRing('new', 'new', self)
+          events.note('fail', one('dead'))
+          events.onRing('new', 'new', self)
+          await clock.advance(100_000)
+          expect(events.missing).to.equal(0)
+        })
+      }
+    }
+
+    it('is who dies right after a step of a deploy, but not who is killed when its heir has its place', () => {
+      for (const id of ['old', 'older']) events.onRing(id, id)
+      for (const id of ['heir', 'next heir']) events.note('join', asker(id))
+      events.onRing('heir', 'old')
+      events.note('leave', asker('old'))
+      events.note('fail', one('dead'))
+      events.note('fail', { name: 'older', id: 'older' })
+      events.onRing('next heir', 'older')
+      expect(events.tell().missing.map(({ name }) => name)).to.deep.equal(['dead'])
+    })
+
+    it('is an heir that dies before its predecessor has left', () => {
+      events.onRing('old', 'old')
+      events.note('join', asker('heir'))
+      events.onRing('old', undefined)
+      events.onRing('heir', 'old')
+      events.note('fail', { name: 'heir', id: 'heir' })
+      expect(events.missing).to.equal(1)
+    })
+
+    it('is nobody once a process has a place that crashed while it waited, and was started again', async () => {
+      events.note('fail', one('dead'))
+      for (const kind of ['join', 'fail'] as const) events.note(kind, asker('first try'))
+      events.note('join', asker('second try'))
+      events.onRing('second try', 'second try')
+      await clock.advance(100_000)
+      expect(events.missing).to.equal(0)
+    })
+
+    it('is who is missing, though another one is restarted in order and waits for a place', () => {
+      events.note('fail', one('dead'))
+      for (const kind of ['leave', 'join'] as const) events.note(kind, asker('again'))
+      events.onRing('again', 'again')
+      expect(events.missing).to.equal(1)
+    })
+
+    it('is nobody where one that only asks takes the place of another', async () => {
+      events.note('fail', asker('app'))
+      expect(events.note('join', asker('next'))?.name).to.equal('app')
+      await clock.advance(100_000)
+      expect(events.missing).to.equal(0)
+    })
+  })
+
+  it('is nobody where another process has the name of the dead one already', () => {
+    const events = new MemberEvents(new FakeClock())
+    events.onRing('the older one', 'm1')
+    events.note('fail', one('m1'))
+    expect(events.missing).to.equal(0)
+  })
+
+  it('does not say of those whom it finds when it starts that they came', async () => {
+    const clock = new FakeClock()
+    const events = new MemberEvents(clock)
+    events.note('join', one('m1'))
+    await clock.advance(60_000)
+    events.note('join', one('m2'))
+    expect(events.tell().events.map(({ name }) => name)).to.deep.equal(['m2'])
+  })
+})

@@ -1,0 +1,52 @@
+import { expect } from 'chai'
+import { Waits } from '../../../src/read/flights.js'
+import { LoadTimes, Usage } from '../../../src/read/usage.js'
+
+describe('what a node notices of gets', () => {
+  it('are the keys that are asked for most, at their rates, by looking at few of the gets', () => {
+    const usage = new Usage()
+    const [seconds, gets] = [20, 50_000]
+    let looks = 0
+    for (let second = 0; second < seconds; second++) {
+      usage.watch()
+      for (let i = 0; i < gets; i++) {
+        if (--usage.left >= 0) continue
+        looks++
+        // in a rhythm, as of a page that needs the same ten keys each time
+        usage.look('g', i % 10 < 3 ? 'hot' : `cold ${i % 10_000}`)
+      }
+    }
+    const [hottest] = usage.keys.top(1)
+    expect(hottest?.key).to.equal('hot')
+    expect(Usage.rateOf(hottest?.gets ?? 0, seconds)).to.be.within(0.7 * 0.3 * gets, 1.3 * 0.3 * gets)
+    expect(looks).to.be.lessThan(seconds * 5_000)
+    usage.rest()
+    for (let i = 0; i < gets; i++) if (--usage.left < 0) throw new Error('it looks although nobody wants to know')
+  })
+
+  it('is how long callers wait, by timing a few where there are many', () => {
+    const waits = new Waits()
+    let timed = 0
+    for (let i = 0; i < 100_000; i++) {
+      if (!waits.countAndSample(i / 100)) continue
+      timed++
+      waits.add(i % 2 === 0 ? 1 : 100)
+    }
+    expect(timed).to.be.lessThan(12_000)
+    const counts = waits.counts()
+    expect(counts.map(([bucket]) => Math.round(Math.log10(Waits.timeOf(bucket))))).to.deep.equal([0, 2])
+    expect(counts.reduce((sum, [, count]) => sum + count, 0)).to.be.closeTo(100_000, 2_000)
+  })
+
+  it('are the slowest loads of ten minutes, each key once, and why the last one failed', () => {
+    const times = new LoadTimes(() => 0)
+    const minute = 60_000
+    times.add('old', 9_000, 0)
+    for (let i = 0; i < 100; i++) times.add(`k${i % 10}`, i % 10 === 7 ? 700 + i : i, 5 * minute)
+    times.failed('connect ECONNREFUSED', 5 * minute)
+    expect(times.slowest(6 * minute)).to.deep.include.members([{ key: 'old', ms: 9_000, at: 0 }])
+    times.add('k1', 1, 11 * minute)
+    expect(times.slowest(11 * minute).map(({ key, ms }) => [key, ms])).to.deep.equal([['k7', 797], ['k9', 99]])
+    expect([times.lastFailure(14 * minute), times.lastFailure(15 * minute)]).to.deep.equal(['connect ECONNREFUSED', ''])
+  })
+})

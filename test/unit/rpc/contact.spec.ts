@@ -1,0 +1,319 @@
+// The rules of contact, numbered as in src/rpc/contact.ts.
+
+import { expect } from 'chai'
+import { LEASE, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { ConnectionLostError, LoadError } from '../../../src/api/errors.js'
+import { FrameType } from '../../../src/rpc/wire/frames.js'
+import { PEER, TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'
+import { advanceAnswering, answered, miss, pings, standStill, startPatiently } from '../../support/contact.js'
+import { settled } from '../../support/fake-clock.js'
+import { written } from '../../support/fake-stream.js'
+import { getOn } from '../../support/get-on.js'
+import { rejection } from '../../support/thrown.js'
+import type { AskingEnd } from '../../support/asking-end.js'
+import type { FakeStream } from '../../support/fake-stream.js'
+import { DIGEST, PING, writeFrame } from '../../../src/rpc/wire/messages.js'
+
+describe('contact with a peer', () => {
+  it('is not there before anything was asked', () => {
+    const { requester, clock } = startPatiently()
+    expect([requester.lease.isRunning(clock.now()), requester.lease.peer, requester.contactAt]).to.deep.equal([false, PEER, undefined])
+  })
+
+  it('lasts for a lease from when the newest answered request was sent, not from its answer', async () => {
+    const end = startPatiently()
+    const { requester, clock } = end
+    const [first, second] = [getOn(requester, 'g', 'a', 'get'), clock.advance(1_000).then(() => getOn(requester, 'g', 'b', 'get'))]
+    await clock.advance(3_000)
+    expect(requester.contactAt).to.equal(undefined)
+    miss(end, 2)
+    await second
+    expect([requester.contactAt, requester.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+    // an answer to an older one takes nothing back
+    await clock.advance(100)
+    miss(end, 1)
+    await first
+    expect([requester.contactAt, requester.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+  })
+
+  it('is what values come under, proven by the answer that they are', async () => {
+    const end = startPatiently()
+    const { lease } = await answered(end, 1)
+    expect(lease).to.equal(end.requester.lease)
+    await end.clock.advance(2_000)
+    expect((await answered(end, 2)).lease).to.equal(lease)
+    expect(lease?.until).to.equal(2_000 + LEASE)
+  })
+
+  it('is proven by failures as well: they are answers', async () => {
+    const end = startPatiently()
+    const answer = rejection(getOn(end.requester, 'g', 'k', 'get'))
+    await settled()
+    end.stream.receive(written(frames => { frames.failed(1, 1, 'no') }))
+    expect(await answer).to.be.instanceOf(LoadError)
+    expect(end.requester.contactAt).to.equal(0)
+  })
+
+  describe('1. begins anew', () => {
+    it('with a lease of its own when the old one has lapsed, which stays so', async () => {
+      const end = startPatiently()
+      const { lease } = await answered(end, 1)
+      await end.clock.advance(LEASE)
+      expect(lease?.isRunning(end.clock.now())).to.equal(false)
+      void getOn(end.requester, 'g', 'b', 'get')
+      expect(end.requester.lease).to.not.equal(lease)
+      expect(end.requester.lease.until).to.equal(2 * LEASE)
+      await settled()
+      miss(end, 2)
+      expect(lease?.until).to.equal(LEASE)
+    })
+
+    it('with one that is provisional: until the first answer nothing is known of the peer', async () => {
+      const { requester, clock } = startPatiently()
+      void getOn(requester, 'g', 'k', 'get')
+      await clock.advance(10)
+      expect([requester.lease.until, requester.contactAt]).to.deep.equal([LEASE, undefined])
+    })
+
+    it('when the old one is about to lapse and of no use, so that it does not lapse during a slow load', async () => {
+      const end = startPatiently()
+      await answered(end, 1)
+      await end.clock.advance(LEASE - 100)
+      const answer = getOn(end.requester, 'g', 'slow', 'get')
+      await end.clock.advance(1_000)
+      miss(end, 2)
+      expect(await answer).to.equal(undefined)
+      expect(end.closed).to.deep.equal([])
+    })
+
+    it('not while copies live on the old one', async () => {
+      const end = startPatiently()
+      const { lease } = await answered(end, 1)
+      lease?.need(60_000)
+      await end.clock.advance(LEASE / 2 - 1)
+      void getOn(end.requester, 'g', 'b', 'get')
+      expect(end.requester.lease).to.equal(lease)
+    })
+  })
+
+  describe('2. is lost, and all that is open with it, when the lease lapses with requests open:', () => {
+    const lost = async (end: AskingEnd, requests: Array<Promise<unknown>>, act: () => void): Promise<void> => {
+      const errors = requests.map(rejection)
+      await end.clock.advance(LEASE)
+      expect(end.closed).to.deep.equal([])
+      act()
+      for (const err of await Promise.all(errors)) {
+        expect(err).to.be.instanceOf(ConnectionLostError)
+        expect(err.message).to.include('lost touch')
+      }
+      expect(end.closed).to.have.length(1)
+    }
+
+    it('seen when an answer comes: it may be from before a removal that this node was not told of', async () => {
+      const end = startPatiently()
+      const requests = [getOn(end.requester, 'g', 'a', 'get'), getOn(end.requester, 'g', 'b', 'get')]
+      await lost(end, requests, () => { end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) })) })
+    })
+
+    it('seen when something else is asked, which is rejected as well', async () => {
+      const end = startPatiently()
+      const requests = [getOn(end.requester, 'g', 'a', 'get')]
+      await lost(end, requests, () => { requests.push(getOn(end.requester, 'g', 'b', 'get')) })
+      expect(await rejection(requests[1] as Promise<unknown>)).to.be.instanceOf(ConnectionLostError)
+      expect(end.stream.requests.filter(({ type }) => type === FrameType.get)).to.have.length(1)
+    })
+
+    it('also for an answer to a request that was sent lately: those before it are not to be trusted', async () => {
+      const end = startPatiently()
+      void rejection(getOn(end.requester, 'g', 'a', 'get'))
+      await end.clock.advance(LEASE - 1)
+      const late = rejection(getOn(end.requester, 'g', 'b', 'get'))
+      await end.clock.advance(1)
+      miss(end, 2)
+      expect(await late).to.be.instanceOf(ConnectionLostError)
+    })
+
+    it('not a moment before', async () => {
+      const end = startPatiently()
+      const answer = getOn(end.requester, 'g', 'a', 'get')
+      await end.clock.advance(LEASE - 1)
+      miss(end, 1)
+      expect(await answer).to.equal(undefined)
+      expect(end.closed).to.deep.equal([])
+    })
+
+    it('and this process that stood still is not taken for a peer that is silent', async () => {
+      const end = startPatiently()
+      const answer = rejection(getOn(end.requester, 'g', 'slow', 'get'))
+      await settled()
+      await standStill(end, 1.5 * LEASE)
+      expect(await answer).to.be.instanceOf(ConnectionLostError)
+      expect(pings(end)).to.deep.equal([])
+    })
+  })
+
+  it('4. ends with the stream', async () => {
+    const end = startPatiently()
+    const { lease } = await answered(end, 1)
+    end.requester.close(new Error('enough'))
+    expect(lease?.isRunning(end.clock.now())).to.equal(false)
+    expect(end.requester.contactAt).to.equal(0)
+  })
+})
+
+describe('contact with a peer: 3. is kept up with pings', () => {
+  it('while a request is open, so that a slow load takes as long as it takes', async () => {
+    const end = startPatiently()
+    const answer = getOn(end.requester, 'g', 'slow', 'get')
+    await advanceAnswering(end, 20 * LEASE)
+    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    expect(await answer).to.deep.include({ bytes: Buffer.of(1) })
+    expect(pings(end).length).to.be.within(20, 45)
+  })
+
+  it('although other requests are answered all the time, when those that are were sent long ago', async () => {
+    const end = startPatiently()
+    for (let i = 0; i < 100; i++) getOn(end.requester, 'g', `k${i}`, 'get').catch(() => {})
+    for (let id = 1; id <= 50; id++) {
+      await end.clock.advance(LEASE / 100)
+      miss(end, id)
+    }
+    await end.clock.advance(LEASE / 4)
+    expect(pings(end)).to.not.deep.equal([])
+  })
+
+  it('while somebody holds copies, and so their lease does not lapse', async () => {
+    const end = startPatiently()
+    const { lease } = await answered(end, 1)
+    lease?.need(10 * LEASE)
+    await advanceAnswering(end, 10 * LEASE)
+    expect(lease?.isRunning(end.clock.now())).to.equal(true)
+    const { length } = pings(end)
+    expect(length).to.be.within(10, 22)
+    // and no longer
+    await end.clock.advance(10 * LEASE)
+    expect([pings(end).length, end.clock.timers, lease?.isRunning(end.clock.now())]).to.deep.equal([length, 0, false])
+  })
+
+  it('of which each leaves the peer at least a quarter of the lease to answer, however requests are timed', async () => {
+    for (let offset = 0; offset < LEASE / 2; offset += 170) {
+      const end = startPatiently()
+      await answered(end, 1)
+      await end.clock.advance(offset)
+      const { lease } = await answered(end, 2)
+      lease?.need(60_000)
+      await end.clock.advance(LEASE * 3 / 4)
+      expect(pings(end), `offset ${offset}`).to.not.deep.equal([])
+    }
+  })
+
+  it('as often as a shorter timeout asks for', async () => {
+    const end = startPatiently(TIMEOUT)
+    const { lease } = await answered(end, 1)
+    lease?.need(60_000)
+    await end.clock.advance(TIMEOUT / 2)
+    expect(pings(end)).to.have.length(1)
+  })
+
+  it('not when nothing is open and nobody holds copies: an idle link is silent', async () => {
+    const end = startPatiently()
+    await answered(end, 1)
+    await end.clock.advance(100 * LEASE)
+    expect([pings(end), end.clock.timers]).to.deep.equal([[], 0])
+  })
+
+  it('not for copies whose lease has lapsed: they are dead', async () => {
+    const end = startPatiently()
+    const { lease } = await answered(end, 1)
+    lease?.need(100 * LEASE)
+    await standStill(end, LEASE)
+    expect([pings(end), end.clock.timers]).to.deep.equal([[], 0])
+  })
+
+  it('and gives up a peer that does not answer them', async () => {
+    const end = startPatiently()
+    const { lease } = await answered(end, 1)
+    lease?.need(60_000)
+    await end.clock.advance(LEASE * 4)
+    expect(end.closed.map(({ name }) => name)).to.deep.equal(['TimeoutError'])
+    expect(lease?.isRunning(end.clock.now())).to.equal(false)
+  })
+})
+
+describe('the asking end of a stream, when the peer is silent,', () => {
+  const pings = (stream: FakeStream): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
+
+  it('pings after half the timeout, not before', async () => {
+    const { stream, requester, clock } = start()
+    getOn(requester, 'g', 'k', 'get').catch(() => {})
+    await clock.advance(TIMEOUT / 2 - 1)
+    expect(pings(stream)).to.have.length(0)
+    await clock.advance(1)
+    expect(pings(stream)).to.have.length(1)
+  })
+
+  it('gives the peer up at the timeout, and all that is open with it', async () => {
+    const { stream, requester, clock, closed } = start()
+    const answer = rejection(getOn(requester, 'g', 'k', 'get'))
+    await clock.advance(TIMEOUT - 1)
+    expect(closed).to.have.length(0)
+    await clock.advance(1)
+    expect((await answer).name).to.equal('TimeoutError')
+    expect(stream.abortedWith?.name).to.equal('TimeoutError')
+    expect(clock.timers).to.equal(0)
+  })
+
+  it('takes at most a quarter longer however the requests are timed', async () => {
+    for (let offset = 0; offset < TIMEOUT; offset += 70) {
+      const { stream, requester, clock, closed } = start()
+      const first = getOn(requester, 'g', 'a', 'get')
+      await clock.advance(10)
+      stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+      await first
+      await clock.advance(offset)
+      getOn(requester, 'g', 'b', 'get').catch(() => {})
+      await clock.advance(TIMEOUT - 1)
+      expect(closed, `offset ${offset}`).to.have.length(0)
+      await clock.advance(TIMEOUT / 4 + 1)
+      expect(closed.map(({ name }) => name), `offset ${offset}`).to.deep.equal(['TimeoutError'])
+    }
+  })
+
+  it('is not what a slow load is: with pongs a get may take hours', async () => {
+    const { stream, requester, clock, closed } = start()
+    const answer = getOn(requester, 'g', 'k', 'get')
+    const answered = new Set<number>()
+    for (let elapsed = 0; elapsed < 3_600_000; elapsed += TIMEOUT / 4) {
+      await clock.advance(TIMEOUT / 4)
+      for (const id of pings(stream).filter(id => !answered.has(id))) {
+        answered.add(id)
+        stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
+      }
+      stream.sends.length = 0
+    }
+    expect(closed).to.have.length(0)
+    stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1), 5)) }))
+    expect(await answer).to.deep.include({ bytes: Buffer.of(1), ttl: 5 })
+  })
+
+  it('is not held against an idle stream, which is not watched', async () => {
+    const { stream, requester, clock, closed } = start()
+    const answer = getOn(requester, 'g', 'k', 'get')
+    await settled()
+    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    await answer
+    await clock.advance(TIMEOUT)
+    expect(clock.timers).to.equal(0)
+    await clock.advance(100 * TIMEOUT)
+    getOn(requester, 'g', 'k', 'get').catch(() => {})
+    await clock.advance(TIMEOUT - 1)
+    expect(closed).to.have.length(0)
+  })
+
+  it('is told from slow loads even when as many requests wait as may', async () => {
+    const { stream, requester, clock } = start()
+    for (let i = 0; i < MAX_PENDING_REQUESTS; i++) getOn(requester, 'g', 'k', 'get').catch(() => {})
+    await clock.advance(TIMEOUT / 2)
+    expect(pings(stream)).to.have.length(1)
+  })
+})

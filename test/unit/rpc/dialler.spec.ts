@@ -1,0 +1,324 @@
+// Which connection a dial ends with.
+
+import { StreamCloseEvent } from '@libp2p/interface'
+import { expect } from 'chai'
+import { multiaddr } from '@multiformats/multiaddr'
+import { TypedEventEmitter } from 'main-event'
+import { setTimeout as delay } from 'node:timers/promises'
+import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
+import { ConnectionLostError } from '../../../src/api/errors.js'
+import { DialQueue } from '../../../src/rpc/dial-queue.js'
+import { Dialler } from '../../../src/rpc/dialler.js'
+import { FakeClock, settled } from '../../support/fake-clock.js'
+import { fakeLog } from '../../support/fake-log.js'
+import { patch } from '../../support/patch.js'
+import { FAR, NEAR } from '../../support/rpc-pair.js'
+import { rejection } from '../../support/thrown.js'
+import type { Connection, Libp2pEvents, PeerId, Stream } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+type Direction = Connection['direction']
+const connectionTo = (remotePeer: PeerId, direction: Direction): Connection => ({ remotePeer, remoteAddr: multiaddr('/ip4/10.0.0.2/tcp/4001'), direction, status: 'open' }) as Connection
+
+/** A connection on which streams are opened as `newStream` does. */
+function connectionWith (newStream: (signal: AbortSignal) => Promise<Stream>, streams: Stream[] = []): Connection & { abortedWith: Error[] } {
+  const abortedWith: Error[] = []
+  return { ...connectionTo(FAR, 'outbound'), streams, abortedWith, newStream: (_protocol: string, { signal }: { signal: AbortSignal }) => newStream(signal), abort: (err: Error) => { abortedWith.push(err) } }
+}
+
+/** A dialler that has these connections, the first one first, each until it was aborted. */
+function connected (...connections: Array<Connection & { abortedWith: Error[] }>): Dialler {
+  return new Dialler({
+    self: NEAR.toString(),
+    connectionManager: { getConnections: () => connections.filter(({ abortedWith }) => abortedWith.length === 0), openConnection: () => Promise.reject(new Error('not expected')) },
+    events: new TypedEventEmitter<Libp2pEvents>(),
+    addressesOf: () => [],
+    log: fakeLog()
+  })
+}
+
+/** A dialler whose dials end as the test says. @param refused - ids */
+function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
+  const events = new TypedEventEmitter<Libp2pEvents>()
+  const dial = Promise.withResolvers<Connection>()
+  const dialler = new Dialler({
+    self: NEAR.toString(),
+    connectionManager: { getConnections: () => [], openConnection: () => dial.promise },
+    events,
+    addressesOf: () => [],
+    log: fakeLog()
+  })
+  return { dialler, dial, opened: connection => { events.safeDispatchEvent('connection:open', { detail: connection }) } }
+}
+
+/** What a dial comes to. Its time passes on a clock of the test's own: this process may stand still meanwhile. */
+async function dialled<T> (dial: () => Promise<T>): Promise<T> {
+  const clock = new FakeClock()
+  const restore = patch({ prototype: AbortSignal }, 'timeout', () => ms => {
+    const controller = new AbortController()
+    clock.setTimeout(() => { controller.abort() }, ms)
+    return controller.signal
+  })
+  try {
+    return (await Promise.all([dial(), clock.advance(CONNECT_TIMEOUT)]))[0]
+  } finally {
+    restore()
+  }
+}
+
+describe('a dial', () => {
+  it('ends with the connection that the peer makes meanwhile, whatever becomes of it', async () => {
+    const { dialler, dial, opened } = setUp()
+    const [one, another] = [dialler.connect(FAR), dialler.connect(FAR)]
+    const inbound = connectionTo(FAR, 'inbound')
+    opened(inbound)
+    expect(await one).to.equal(inbound)
+    expect(await another).to.equal(inbound)
+    // an unhandled rejection would end the test run
+    dial.reject(new Error('no answer'))
+  })
+
+  it('does not end with the connection of somebody else', async () => {
+    const { dialler, dial, opened } = setUp()
+    const connected = dialler.connect(FAR)
+    opened(connectionTo(NEAR, 'inbound'))
+    const own = connectionTo(FAR, 'outbound')
+    opened(own)
+    dial.resolve(own)
+    expect(await connected).to.equal(own)
+  })
+
+  it('fails as it does by itself where the peer makes none', async () => {
+    const { dialler, dial } = setUp()
+    const connected = rejection(dialler.connect(FAR))
+    dial.reject(new Error('no answer'))
+    expect((await connected).message).to.equal('no answer')
+  })
+})
+
+describe('a dialler', () => {
+  it('begins with another address of a peer where the first one took all the time that there was', async () => {
+    const addresses = ['127.0.0.1', '198.41.0.4', '198.41.0.5'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`))
+    const tried: string[] = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: async (where, { signal } = {}) => {
+          tried.push(String(where))
+          // the first one hangs
+          return new Promise((_resolve, reject) => { signal?.addEventListener('abort', () => { reject(new Error('late')) }) })
+        }
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => addresses,
+      log: fakeLog()
+    })
+    const begunWith: string[] = []
+    for (let i = 0; i < 4; i++) {
+      tried.length = 0
+      await dialled(() => Promise.all([dialler.connect(FAR), dialler.connect(FAR)].map(rejection)))
+      begunWith.push(tried[0] as string)
+    }
+    const [a, b, c] = addresses.map(String) as [string, string, string]
+    expect(begunWith).to.deep.equal([b, c, a, b])
+  })
+
+  it('gives each address of a peer its turn, and those that were merely late another one: a dead one in front does not cost the peer', async () => {
+    const [dead, refusing, slow] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr, Multiaddr]
+    const connection = connectionTo(FAR, 'outbound')
+    const tried: string[] = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: (where, { signal } = {}) => {
+          tried.push(String(where))
+          if (where === refusing) return Promise.reject(new Error('refused'))
+          if (where === slow && tried.length > 3) return Promise.resolve(connection)
+          return new Promise((_resolve, reject) => { signal?.addEventListener('abort', () => { reject(new Error('late')) }) })
+        }
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => [dead, refusing, slow],
+      log: fakeLog()
+    })
+    expect(await dialled(() => dialler.connect(FAR))).to.equal(connection)
+    expect(tried).to.deep.equal([dead, refusing, slow, dead, slow].map(String))
+  })
+
+  it('gives the last address all the time that is left where the others have failed: a slow handshake is not begun twice', async () => {
+    const [refusing, slow] = ['10.0.0.1', '10.0.0.2'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr]
+    const connection = connectionTo(FAR, 'outbound')
+    const tried: string[] = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: (where, { signal } = {}) => new Promise((resolve, reject) => {
+          tried.push(String(where))
+          if (where === refusing) reject(new Error('refused'))
+          signal?.addEventListener('abort', () => { reject(new Error('late')) })
+          AbortSignal.timeout(CONNECT_TIMEOUT / 2).addEventListener('abort', () => { resolve(connection) })
+        })
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => [refusing, slow],
+      log: fakeLog()
+    })
+    expect(await dialled(() => dialler.connect(FAR))).to.equal(connection)
+    expect(tried).to.deep.equal([refusing, slow].map(String))
+  })
+
+  it('takes a peer for gone when nothing listens any more where it was connected last, whatever its other addresses do', async () => {
+    const [last, silent] = ['10.0.0.2', '172.18.0.1'].map(ip => multiaddr(`/ip4/${ip}/tcp/4001`)) as [Multiaddr, Multiaddr]
+    const events = new TypedEventEmitter<Libp2pEvents>()
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: (where, { signal } = {}) => new Promise((_resolve, reject) => {
+          if (where === last) reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+          signal?.addEventListener('abort', () => { reject(new Error('late')) })
+        })
+      },
+      events,
+      addressesOf: () => [last, silent],
+      log: fakeLog()
+    })
+    expect(await dialled(() => dialler.tryConnect(FAR, AbortSignal.timeout(50)))).to.equal('failed')
+    events.safeDispatchEvent('connection:open', { detail: connectionTo(FAR, 'inbound') })
+    expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('refused')
+  })
+
+  it('cuts all connections to a peer, and those as well on which there is nothing left to say goodbye', () => {
+    const stream = {} as Stream
+    const [closed, open] = [connectionWith(() => Promise.reject(new Error('not expected')), [stream]), connectionWith(() => Promise.reject(new Error('not expected')), [stream])]
+    for (const cut of [(dialler: Dialler) => { dialler.abort(FAR, new Error('silent')) }, (dialler: Dialler) => { dialler.abortConnectionOf(stream, FAR, new Error('silent')) }]) {
+      Object.assign(closed, { log: () => {}, abort: () => { throw new Error('closed') } })
+      cut(connected(closed, open))
+      expect(open.abortedWith.splice(0)).to.have.length(1)
+    }
+  })
+})
+
+describe('a stream', () => {
+  const closing = (): Error => Object.assign(new Error('closing'), { name: 'ConnectionClosedError' })
+
+  it('has all its time again on a second connection', async () => {
+    const stream = {} as Stream
+    let firstTime: AbortSignal | undefined
+    const first = connectionWith(async signal => {
+      firstTime = signal
+      await delay(60)
+      throw closing()
+    })
+    const second = connectionWith(signal => new Promise((resolve, reject) => {
+      // the time of the first one is over, this one's is not
+      firstTime?.addEventListener('abort', () => { if (signal.aborted) reject(new Error('out of time')); else resolve(stream) })
+    }))
+    expect(await connected(first, second).openStream(FAR, '/test', { timeout: 300 })).to.equal(stream)
+    expect([first.abortedWith.length, second.abortedWith.length]).to.deep.equal([1, 0])
+  })
+
+  it('is opened on a new connection when both of a pair turn out to be closing', async () => {
+    const stream = {} as Stream
+    const lost = (): ReturnType<typeof connectionWith> => connectionWith(() => Promise.reject(closing()))
+    expect(await connected(lost(), lost(), connectionWith(() => Promise.resolve(stream))).openStream(FAR, '/test')).to.equal(stream)
+  })
+
+  it('that the peer ends at once is tried once more, and fails with an error, whatever libp2p throws', async () => {
+    let tries = 0
+    const refusing = connectionWith(() => {
+      tries++
+      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as libp2p does
+      return Promise.reject(new StreamCloseEvent(false))
+    })
+    expect(await rejection(connected(refusing).openStream(FAR, '/test'))).to.be.instanceOf(ConnectionLostError)
+    expect(tries).to.equal(2)
+  })
+
+  it('that nobody answers in time is given up with its connection, and not tried on another one', async () => {
+    const silent = connectionWith(async signal => {
+      await new Promise(resolve => { signal.addEventListener('abort', resolve) })
+      signal.throwIfAborted()
+      return {} as Stream
+    })
+    const other = connectionWith(() => Promise.resolve({} as Stream))
+    expect((await rejection(connected(silent, other).openStream(FAR, '/test', { timeout: 20 }))).name).to.equal('TimeoutError')
+    expect([silent.abortedWith.length, other.abortedWith.length]).to.deep.equal([1, 0])
+  })
+
+  it('takes its own connection along when it is of no use, and no newer one', () => {
+    const [stream, another] = [{}, {}] as [Stream, Stream]
+    const [old, newer] = [connectionWith(() => Promise.resolve(stream), [stream]), connectionWith(() => Promise.resolve(another), [another])]
+    connected(old, newer).abortConnectionOf(stream, FAR, new Error('silent'))
+    expect([old.abortedWith.length, newer.abortedWith.length]).to.deep.equal([1, 0])
+  })
+})
+
+describe('many dials at once', () => {
+  const at = (port: number): Multiaddr => multiaddr(`/ip4/10.0.0.2/tcp/${port}`)
+
+  function crowd (): { dialler: Dialler, clock: FakeClock, begun: string[], end: (index: number) => Promise<void> } {
+    const clock = new FakeClock()
+    const begun: string[] = []
+    const dials: Array<PromiseWithResolvers<Connection>> = []
+    const dialler = new Dialler({
+      self: NEAR.toString(),
+      connectionManager: {
+        getConnections: () => [],
+        openConnection: where => {
+          const dial = Promise.withResolvers<Connection>()
+          begun.push(String(where))
+          dials.push(dial)
+          return dial.promise
+        }
+      },
+      events: new TypedEventEmitter<Libp2pEvents>(),
+      addressesOf: () => [],
+      isMember: id => id === FAR.toString(),
+      queue: new DialQueue(clock),
+      log: fakeLog()
+    })
+    const end = async (index: number): Promise<void> => {
+      dials[index]?.resolve(connectionTo(FAR, 'outbound'))
+      await settled()
+    }
+    return { dialler, clock, begun, end }
+  }
+
+  it('to one peer are one, which goes on when one of its callers leaves', async () => {
+    const { dialler, begun, end } = crowd()
+    const leaving = new AbortController()
+    const [left, stayed] = [rejection(dialler.connect(FAR, leaving.signal)), dialler.connect(FAR)]
+    leaving.abort()
+    await end(0)
+    expect([(await left).name, (await stayed).remotePeer, begun.length]).to.deep.equal(['AbortError', FAR, 1])
+  })
+
+  it('open no stream that is not wanted any more when the connection has come', async () => {
+    const stream = connected(connectionWith(() => Promise.reject(new Error('not expected')))).openStream(FAR, '/test', { onConnected: () => { throw new Error('too late') } })
+    expect((await rejection(stream)).message).to.equal('too late')
+  })
+
+  it('are made four at a time, those to members last', async () => {
+    const { dialler, begun, end } = crowd()
+    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void dialler.connect(target)
+    await settled()
+    expect(begun).to.have.length(4)
+    for (const index of [0, 1, 2]) await end(index)
+    expect(begun.slice(4)).to.deep.equal([NEAR, at(5), FAR].map(String))
+  })
+
+  it('go on behind those that nobody answers, unless the process lacks time', async () => {
+    const { dialler, clock, begun } = crowd()
+    for (let port = 1; port <= 16; port++) void dialler.connect(at(port))
+    await clock.advance(5)
+    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, false])
+    for (let round = 0; round < 19; round++) await clock.sleep(200)
+    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, true])
+    await clock.sleep(200)
+    expect(begun).to.have.length(12)
+  })
+})

@@ -1,0 +1,46 @@
+import { expect } from 'chai'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { Link } from '../../../src/rpc/link.js'
+import { Rooms } from '../../../src/rpc/wire/rooms.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { fakeLog } from '../../support/fake-log.js'
+import { FakeStream } from '../../support/fake-stream.js'
+
+const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
+
+/** @param vias - through whom each stream leads that is opened, one after the other */
+function start (...vias: Array<string | undefined>): { link: Link, streams: FakeStream[] } {
+  const clock = new FakeClock()
+  const streams: FakeStream[] = []
+  const open = async (): Promise<{ stream: FakeStream['stream'], via: string | undefined }> => {
+    const stream = new FakeStream()
+    return { stream: stream.stream, via: vias[streams.push(stream) - 1] }
+  }
+  const nothing = (): void => {}
+  const link = new Link(FAR, { timeout: 10_000, ways: { open }, clock, rooms: new Rooms(), log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
+  return { link, streams }
+}
+
+describe('the stream to a peer', () => {
+  it('leads through a third member where there is no connection', async () => {
+    const { link, streams } = start('third')
+    await link.requester()
+    expect([link.via, streams.map(({ status }) => status)]).to.deep.equal(['third', ['open']])
+  })
+
+  it('is on the connection that the peer makes while a third member is being looked for', async () => {
+    const { link, streams } = start('third', undefined)
+    const opening = link.requester()
+    link.goStraight()
+    await opening
+    expect([link.via, streams.map(({ status }) => status)]).to.deep.equal([undefined, ['aborted', 'open']])
+  })
+
+  it('leads through the third member all the same if that connection is of no use', async () => {
+    const { link, streams } = start('third', 'third')
+    const opening = link.requester()
+    link.goStraight()
+    await opening
+    expect([link.via, streams.map(({ status }) => status)]).to.deep.equal(['third', ['aborted', 'open']])
+  })
+})

@@ -1,0 +1,280 @@
+import { expect } from 'chai'
+import { CONNECT_TIMEOUT, LEASE } from '../../../src/util/constants.js'
+import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/api/errors.js'
+import { Cancellation } from '../../../src/util/abort-signal.js'
+import { FrameType } from '../../../src/rpc/wire/frames.js'
+import { plain } from '../../support/asking-end.js'
+import { settled } from '../../support/fake-clock.js'
+import { FakeStream } from '../../support/fake-stream.js'
+import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
+import { rejection } from '../../support/thrown.js'
+import { CATCH_UP, FORGET, PING, REMOVE, SET, answer } from '../../../src/rpc/wire/messages.js'
+import type { Message } from '../../../src/rpc/wire/messages.js'
+import type { Removal } from '../../../src/rpc/wire/removal.js'
+
+const [near, far] = [NEAR.toString(), FAR.toString()]
+const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
+
+describe('requests between two members', () => {
+  it('of every kind are answered, over one stream', async () => {
+    const asked: unknown[][] = []
+    const pair = await startRpcPair({
+      far: {
+        remove: (...args) => {
+          asked.push(args)
+          return Promise.resolve(1)
+        },
+        set: (peer, ticket, replacement, hop) => {
+          asked.push([peer, ticket, { ...replacement, bytes: Buffer.from(replacement.bytes) }, hop])
+          return Promise.resolve(2)
+        },
+        forget: (...args) => { asked.push(args) },
+        catchUp: (_peer, elapsed) => elapsed > 1_000 ? 'all' : [{ ticket: 3, removal: REMOVAL }]
+      }
+    })
+    const { network, streams } = pair.near
+    const replacement = { group: 'g', key: 'k', ...plain(Buffer.from('new'), 5) }
+    expect((await network.peer(FAR).fetch('g', 'key', 'get'))?.bytes.toString()).to.equal('key')
+    expect(await network.peer(FAR).call(REMOVE, { ticket: 11, removal: REMOVAL, hop: 'owner' })).to.equal(1)
+    expect(await network.peer(FAR).call(FORGET, { ticket: 12, removal: REMOVAL })).to.equal(undefined)
+    expect(await network.peer(FAR).call(SET, { ticket: 13, replacement, hop: 'forwarded' })).to.equal(2)
+    expect([await network.peer(FAR).call(CATCH_UP, 1_000), await network.peer(FAR).call(CATCH_UP, 1_001)]).to.deep.equal([[{ ticket: 3, removal: REMOVAL }], 'all'])
+    expect(await network.peer(FAR).call(PING, undefined)).to.equal(undefined)
+    expect(asked).to.deep.equal([[near, 11, REMOVAL, 'owner'], [near, 12, REMOVAL], [near, 13, { group: 'g', key: 'k', bytes: Buffer.from('new'), ttl: 5, tags: [], format: 'messagepack' }, 'forwarded']])
+    expect(streams).to.have.length(1)
+  })
+
+  it('take no more streams than an honest member opens, where the peer ends each at once', async () => {
+    const pair = await startRpcPair()
+    const ask = async (): Promise<string> => {
+      const outcome = await pair.near.network.peer(FAR).call(PING, undefined).then(() => 'answered', (err: unknown) => (err as Error).name)
+      pair.far.network.peer(near).endStreams(new ConnectionLostError('it is no member'))
+      await settled()
+      return outcome
+    }
+    const outcomes: string[] = []
+    for (let i = 0; i < 200; i++) outcomes.push(await ask())
+    expect([outcomes[0], outcomes.at(-1)]).to.deep.equal(['answered', 'PeerUnreachableError'])
+    // a member of version 0.1 refuses a peer that opens 128 at once
+    expect(pair.near.streams.length).to.be.lessThan(64)
+    await pair.clock.advance(10_000)
+    expect(await ask()).to.equal('answered')
+  })
+
+  it('are not waited for on a stream that was lost before anybody could hear of it', async () => {
+    const pair = await startRpcPair()
+    const lost = new FakeStream()
+    lost.abort(new Error('lost'))
+    pair.far.accept(lost, NEAR)
+    expect([pair.far.network.peer(near).openSince, pair.far.network.peer(near).lastContact]).to.deep.equal([Infinity, undefined])
+    pair.far.accept(new FakeStream(), NEAR)
+    await settled()
+    expect(pair.far.network.peer(near).openSince).to.equal(pair.clock.now())
+  })
+
+  it('fail as they failed there', async () => {
+    const tooLarge = new ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 })
+    const errors = [tooLarge, Object.assign(new Error('enough'), { name: 'AbortError' }), new InvalidationIncompleteError({ group: 'g', members: [NEAR, FAR] })]
+    const fail = async (): Promise<never> => { throw errors.shift() ?? new Error('no error left') }
+    const pair = await startRpcPair({ far: { get: fail, remove: fail } })
+    const { network } = pair.near
+    const first = await rejection(network.peer(FAR).fetch('g', 'k', 'get'))
+    expect(first).to.be.instanceOf(ValueTooLargeError)
+    expect([first.bytes, first.limit]).to.deep.equal([12, 3])
+    expect((await rejection(network.peer(FAR).fetch('g', 'k', 'get'))).name).to.equal('AbortError')
+    const incomplete = await rejection(network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))
+    expect(incomplete).to.be.instanceOf(InvalidationIncompleteError)
+    expect(String(incomplete.members)).to.equal([near, far].join(','))
+  })
+
+  it('are made once more when the stream was lost, and not a third time', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
+    const { network, streams } = pair.near
+    const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    streams[0]?.[0].closeByPeer('close')
+    await settled()
+    expect(streams).to.have.length(2)
+    streams[1]?.[0].closeByPeer('close')
+    expect(await answer).to.be.instanceOf(ConnectionLostError)
+    expect(streams).to.have.length(2)
+  })
+
+  it('that lost touch are made once more, on a new stream', async () => {
+    const waiting: Array<PromiseWithResolvers<ReturnType<typeof plain>>> = []
+    const pair = await startRpcPair({
+      far: {
+        get: () => {
+          const answer = Promise.withResolvers<ReturnType<typeof plain>>()
+          waiting.push(answer)
+          return answer.promise
+        }
+      }
+    })
+    const { network, streams } = pair.near
+    const answer = network.peer(FAR).fetch('g', 'k', 'get')
+    await settled()
+    // nothing arrives any more; then the answer does
+    streams[0]?.[0].pause()
+    await pair.clock.advance(LEASE)
+    waiting[0]?.resolve(plain(Buffer.from('old')))
+    await settled()
+    streams[0]?.[0].resume()
+    await settled()
+    expect([streams.length, waiting.length]).to.deep.equal([2, 2])
+    waiting[1]?.resolve(plain(Buffer.from('new')))
+    expect((await answer)?.bytes.toString()).to.equal('new')
+  })
+
+  it('are given up after their timeout, and a get is cancelled then', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}), remove: () => new Promise(() => {}), set: () => new Promise(() => {}), forget: () => new Promise(() => {}) } })
+    const { network, streams } = pair.near
+    const options = { timeout: 100 }
+    const answers = [network.peer(FAR).fetch('g', 'k', 'moved', options), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options), network.peer(FAR).call(FORGET, { ticket: 1, removal: REMOVAL }, options), network.peer(FAR).call(SET, { ticket: 1, replacement: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)].map(rejection)
+    await pair.clock.advance(100)
+    expect((await Promise.all(answers)).map(({ name, message }) => `${name}: ${message}`)).to.deep.equal(Array(4).fill('AbortError: no answer within 100 ms'))
+    await settled()
+    expect(streams[0]?.[0].requests.filter(({ type }) => type === FrameType.cancel)).to.have.length(1)
+  })
+
+  it('are cancelled when their caller leaves, with a timeout and without', async () => {
+    for (const timeout of [undefined, 1_000]) {
+      const aborted: string[] = []
+      const pair = await startRpcPair({
+        far: {
+          get: (_peer, _group, key, _ask, caller) => {
+            caller.whenAborted(() => { aborted.push(key) })
+            return new Promise(() => {})
+          }
+        }
+      })
+      const caller = new Cancellation()
+      const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get', { caller, timeout }))
+      await settled()
+      caller.abort(new Error('enough'))
+      expect((await answer).message).to.equal('enough')
+      await settled()
+      expect(aborted).to.deep.equal(['k'])
+    }
+  })
+
+  it('wait for what has to be done before a peer is answered', async () => {
+    const pair = await startRpcPair()
+    const ready = Promise.withResolvers<void>()
+    const seen: string[] = []
+    pair.far.onPeer = id => {
+      seen.push(id)
+      return ready.promise
+    }
+    let answer: unknown
+    void pair.near.network.peer(FAR).fetch('g', 'k', 'get').then(value => { answer = value?.bytes.toString() })
+    await settled()
+    expect([seen, answer]).to.deep.equal([[near], undefined])
+    ready.resolve()
+    await settled()
+    // in its turn
+    await settled()
+    expect(answer).to.equal('k')
+  })
+
+  it('end when the node stops, at both ends', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
+    const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    await pair.near.network.stop()
+    expect((await answer).message).to.include('stopped')
+    await settled()
+    expect((await rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))).name).to.equal('NotStartedError')
+    expect(pair.near.streams[0]?.[1].abortedWith).to.not.equal(undefined)
+  })
+
+  it('end when the node stops while the stream is being opened', async () => {
+    const pair = await startRpcPair()
+    const gate = Promise.withResolvers<void>()
+    pair.near.dial = () => gate.promise
+    const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    await pair.near.network.stop()
+    gate.resolve()
+    expect(await answer).to.be.instanceOf(ConnectionLostError)
+    expect(pair.near.streams[0]?.[0].abortedWith).to.not.equal(undefined)
+  })
+
+  it('wait for no stream to a peer that is parted with, and make a new one later', async () => {
+    const pair = await startRpcPair()
+    const { network, streams } = pair.near
+    const dial = Promise.withResolvers<void>()
+    pair.near.dial = () => dial.promise
+    const answers = [network.peer(FAR).fetch('g', 'k', 'get'), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), network.peer(FAR).call(PING, undefined)].map(rejection)
+    const reason = new PeerUnreachableError(far, 'it was given up')
+    network.peer(FAR).endStreams(reason)
+    expect(await Promise.all(answers)).to.deep.equal([reason, reason, reason])
+    pair.near.dial = undefined
+    await network.peer(FAR).call(PING, undefined)
+    dial.resolve()
+    await settled()
+    // what that one comes to is not wanted any more
+    expect(streams.map(([end]) => end.abortedWith === undefined)).to.deep.equal([true, false])
+    await network.peer(FAR).call(PING, undefined)
+    expect(streams).to.have.length(2)
+  })
+
+  it('do not wait for ever for a stream that never opens, whatever libp2p does, and what opens too late is ended', async () => {
+    const pair = await startRpcPair()
+    const dial = Promise.withResolvers<void>()
+    pair.near.dial = () => dial.promise
+    const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    await pair.clock.advance(2 * CONNECT_TIMEOUT)
+    expect(await answer).to.be.instanceOf(PeerUnreachableError).and.to.have.property('message').that.includes('no stream within')
+    dial.resolve()
+    await settled()
+    expect(pair.near.streams[0]?.[0].abortedWith?.message).to.equal('it was opened too late')
+  })
+
+  it('are not made once more at a peer that was given up', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
+    const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    const reason = new PeerUnreachableError(far, 'it was given up')
+    pair.near.network.peer(FAR).endStreams(reason)
+    expect([await answer, pair.near.streams.length]).to.deep.equal([reason, 1])
+  })
+
+  it('fail at once after silence, for as long as the timeout, unless the peer is connected again', async () => {
+    for (const isReconnected of [true, false]) {
+      const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) }, timeout: 1_000 })
+      const { network, streams, aborted } = pair.near
+      const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
+      await settled()
+      streams[0]?.[0].pause()
+      await pair.clock.advance(1_000)
+      expect((await answer).name).to.equal('TimeoutError')
+      expect(aborted).to.deep.equal([far])
+      expect(await rejection(network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
+      if (isReconnected) network.peer(FAR).reached()
+      else await pair.clock.advance(1_000)
+      await network.peer(FAR).call(PING, undefined)
+      expect(streams).to.have.length(2)
+    }
+  })
+})
+
+describe('a kind of request that is declared apart', () => {
+  const ECHO: Message<string, string> = {
+    name: 'echo',
+    type: 200,
+    write: (fields, text) => { fields.text(text) },
+    read: fields => fields.text(),
+    answer: answer((_fields, text) => Buffer.from(text), fields => fields.restAsText())
+  }
+
+  it('is answered by a peer that knows it', async () => {
+    const { near: { network }, far: { answers } } = await startRpcPair()
+    answers.on(ECHO, (peer, text) => `${text} of ${peer === NEAR.toString() ? 'near' : peer}`)
+    expect(await network.peer(FAR).call(ECHO, 'text')).to.equal('text of near')
+  })
+
+  it('has a type of its own', async () => {
+    const { far: { answers } } = await startRpcPair()
+    expect(() => answers.on({ ...ECHO, type: PING.type }, (_peer, text) => text)).to.throw('echo and ping')
+  })
+})

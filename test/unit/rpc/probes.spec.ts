@@ -1,0 +1,81 @@
+// PROBE: a member is asked whether another one answers it.
+
+import { expect } from 'chai'
+import { PeerUnreachableError, ProtocolViolationError } from '../../../src/api/errors.js'
+import { Status, readFailure } from '../../../src/rpc/wire/frames.js'
+import { startAnsweringEnd } from '../../support/answering-end.js'
+import { settled } from '../../support/fake-clock.js'
+import { FAR, startRpcPair } from '../../support/rpc-pair.js'
+import { framesIn, written } from '../../support/fake-stream.js'
+import { rejection } from '../../support/thrown.js'
+import { DIGEST, PROBE, readFrame } from '../../../src/rpc/wire/messages.js'
+import type { Probed } from '../../../src/rpc/wire/messages.js'
+
+const probe = (id: number, member: Uint8Array | string): Uint8Array => written(frames => { frames.frame(PROBE.type, id, Buffer.from(member)) })
+
+describe('a member that is asked for a probe', () => {
+  const answersOf = (sends: readonly Uint8Array[]): unknown[] => framesIn(...sends).map(({ type, id, rest }) => {
+    const frame = Buffer.concat([Buffer.of(type, 0, 0, 0, 0), rest])
+    return [id, type === DIGEST.type ? readFrame(DIGEST, frame) : readFailure(frame)]
+  })
+
+  it('answers 1 when the other one answers, 2 when it does not, 0 when its host refuses, each as soon as it knows', async () => {
+    const asked: string[][] = []
+    const heard = new Map(['slow', 'silent', 'well'].map(id => [id, Promise.withResolvers<Probed>()]))
+    const { stream } = startAnsweringEnd({
+      probe: (peer, member) => {
+        asked.push([peer, member])
+        return heard.get(member)?.promise ?? Promise.resolve('gone')
+      }
+    })
+    stream.receive(Buffer.concat([probe(1, 'slow'), probe(2, 'silent'), probe(3, 'well'), probe(4, 'dead')]))
+    heard.get('well')?.resolve('answers')
+    await settled()
+    heard.get('silent')?.resolve('silent')
+    await settled()
+    heard.get('slow')?.resolve('answers')
+    await settled()
+    expect(asked).to.deep.equal([['far', 'slow'], ['far', 'silent'], ['far', 'well'], ['far', 'dead']])
+    expect(answersOf(stream.sends)).to.deep.equal([[4, 0], [3, 1], [2, 2], [1, 1]])
+  })
+
+  it('says why when it cannot tell', async () => {
+    const { stream } = startAnsweringEnd({ probe: () => Promise.reject(new Error('no')) })
+    stream.receive(probe(1, 'x'))
+    await settled()
+    expect(answersOf(stream.sends)).to.deep.equal([[1, { status: Status.internal, message: 'no' }]])
+  })
+
+  for (const [what, member] of [['no id', ''], ['too long an id', 'x'.repeat(129)], ['an id that is not UTF-8', Uint8Array.of(0xc0)]] as const) {
+    it(`cuts off a peer that sends ${what}`, () => {
+      const { stream, log } = startAnsweringEnd()
+      stream.receive(probe(1, member))
+      expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
+      expect(log.errors).to.have.length(1)
+    })
+  }
+})
+
+describe('a probe by way of another member', () => {
+  it('is answered also by a member that is asked nothing else for a while, as is a ping: whether it is silent is not for this node to say', async () => {
+    const { near: { network } } = await startRpcPair({ far: { probe: async () => 'answers' } })
+    const far = FAR.toString()
+    for (const probe of [() => network.ping(far, 100), () => network.pingBy(far, 'well', 100)]) {
+      network.peer(FAR).avoid(new Error('it did not confirm'))
+      expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get'))).to.be.instanceOf(PeerUnreachableError)
+      expect(await probe()).to.be.oneOf([true, 'answers'])
+    }
+  })
+
+  it('is to the membership an answer, a silence, or nothing heard of the one that was asked', async () => {
+    const pair = await startRpcPair({ far: { probe: (_peer, member) => member === 'fails' ? Promise.reject(new Error('no')) : member === 'hangs' ? new Promise(() => {}) : Promise.resolve(member === 'well' ? 'answers' : member === 'ill' ? 'silent' : 'gone') } })
+    const { network } = pair.near
+    const far = FAR.toString()
+    expect([await network.pingBy(far, 'well', 100), await network.pingBy(far, 'ill', 100), await network.pingBy(far, 'dead', 100), await network.pingBy(far, 'fails', 100), await network.ping(far, 100)]).to.deep.equal(['answers', 'silent', 'gone', 'unheard', true])
+    const hanging = network.pingBy(far, 'hangs', 100)
+    pair.near.streams[0]?.[0].pause()
+    const silent = network.ping(far, 100)
+    await pair.clock.advance(100)
+    expect([await hanging, await silent]).to.deep.equal(['unheard', false])
+  })
+})

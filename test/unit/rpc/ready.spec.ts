@@ -1,0 +1,188 @@
+import { expect } from 'chai'
+import { MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
+import { FRAMES_PER_TURN } from '../../../src/rpc/fair-turns.js'
+import { stringsOf } from '../../../src/store/ascii-keys.js'
+import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
+import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
+import { plain } from '../../support/asking-end.js'
+import { settled } from '../../support/fake-clock.js'
+import { written } from '../../support/fake-stream.js'
+import { CATCH_UP, FORGET, GET_MANY, PING, REMOVE, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { nothingFound } from '../../../src/rpc/wire/found-values.js'
+import type { Value } from '../../../src/rpc/wire/ask.js'
+import type { AnsweringEnd } from '../../support/answering-end.js'
+
+const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', `k${id}`) })
+
+function start (): AnsweringEnd & { ready: PromiseWithResolvers<void>, asked: string[] } {
+  const ready = Promise.withResolvers<void>()
+  const asked: string[] = []
+  const end = startAnsweringEnd({
+    get: (_peer, _group, key) => {
+      asked.push(key)
+      return plain(Buffer.from(key))
+    }
+  }, { ready: ready.promise })
+  return { ...end, ready, asked }
+}
+/** Answers with memory that is used for something else before the tick is over. */
+const lent = (key: string): Value => {
+  const bytes = Buffer.from(key)
+  queueMicrotask(() => { bytes.fill(0) })
+  return plain(bytes)
+}
+const seen = ({ stream }: AnsweringEnd): Array<[number, number]> => stream.frames.map(({ type, id }) => [type, id])
+
+describe('the answering end of a stream, before it is ready,', () => {
+  it('keeps gets waiting, and answers them in their order when it is', async () => {
+    const end = start()
+    end.stream.receive(Buffer.concat([get(1), get(2)]))
+    end.stream.receive(get(3))
+    await settled()
+    expect([end.asked, seen(end)]).to.deep.equal([[], []])
+    end.ready.resolve()
+    await settled()
+    // in their turn
+    await settled()
+    expect(end.asked).to.deep.equal(['k1', 'k2', 'k3'])
+    expect(seen(end)).to.deep.equal([[129, 1], [129, 2], [129, 3]])
+    end.stream.receive(get(4))
+    expect(seen(end).at(-1)).to.deep.equal([129, 4])
+  })
+
+  it('works on what has come meanwhile in turns, however much it is', async () => {
+    const ready = Promise.withResolvers<void>()
+    const { stream } = startAnsweringEnd({}, { ready: ready.promise })
+    for (let id = 0; id < 3 * FRAMES_PER_TURN; id++) stream.receive(get(id))
+    ready.resolve()
+    const counts = new Set<number>()
+    while (stream.frames.length < 3 * FRAMES_PER_TURN) {
+      await new Promise(resolve => { setImmediate(resolve) })
+      counts.add(stream.frames.length / FRAMES_PER_TURN)
+    }
+    expect([...counts]).to.include.members([1, 2, 3])
+  })
+
+  it('answers what was in memory as it was then', async () => {
+    const ready = Promise.withResolvers<void>()
+    const { stream } = startAnsweringEnd({ get: (_peer, _group, key) => lent(key) }, { ready: ready.promise })
+    stream.receive(get(1))
+    ready.resolve()
+    await settled()
+    // in its turn
+    await settled()
+    stream.receive(get(2))
+    await settled()
+    expect(stream.frames.map(({ rest }) => rest.subarray(5).toString())).to.deep.equal(['k1', 'k2'])
+  })
+
+  it('answers everything else', async () => {
+    const end = start()
+    end.stream.receive(written(frames => {
+      writeFrame(frames, 1, PING, undefined)
+      writeFrame(frames, 2, FORGET, { ticket: 2, removal: { kind: 'all', group: 'g' } })
+      writeFrame(frames, 3, CATCH_UP, 5)
+      writeFrame(frames, 4, REMOVE, { ticket: 4, removal: { kind: 'all', group: 'g' }, hop: 'owner' })
+    }))
+    await settled()
+    expect(seen(end)).to.deep.equal([[131, 1], [131, 2], [133, 3], [131, 4]])
+  })
+
+  it('has no values for who asks for many keys: they may have been removed', async () => {
+    const asked: Array<readonly string[]> = []
+    const ready = Promise.withResolvers<void>()
+    const answers = answersOf().on(GET_MANY, (_peer, { keys }) => {
+      asked.push(stringsOf(keys))
+      return nothingFound(keys.length)
+    })
+    const { stream } = startAnsweringEnd(answers, { ready: ready.promise })
+    const ask = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, GET_MANY, { group: 'g', keys: ['a', 'b'] }) })
+    stream.receive(ask(1))
+    expect(asked).to.deep.equal([])
+    expect(stream.frames.map(({ id, rest }) => [id, [...rest]])).to.deep.equal([[1, [0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0]]])
+    ready.resolve()
+    await settled()
+    stream.receive(ask(2))
+    expect(asked).to.deep.equal([['a', 'b']])
+  })
+
+  it('keeps no more waiting than it works on at a time', async () => {
+    const end = start()
+    end.stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS + 1 }, (_, i) => get(i))))
+    await end.caughtUp()
+    expect(seen(end)).to.deep.equal([[FrameType.failed, MAX_SERVED_REQUESTS]])
+    expect(end.stream.frames[0]?.rest[0]).to.equal(Status.overloaded)
+  })
+
+  it('does not ask for what was cancelled while it waited', async () => {
+    const end = start()
+    end.stream.receive(Buffer.concat([get(1), get(2), written(frames => { frames.bare(FrameType.cancel, 1) })]))
+    end.ready.resolve()
+    await settled()
+    // in their turn
+    await settled()
+    expect(end.asked).to.deep.equal(['k2'])
+    expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 8], [FrameType.failed, 1, Status.cancelled]])
+  })
+
+  it('aborts the stream when it does not become ready', async () => {
+    const end = start()
+    end.stream.receive(get(1))
+    end.ready.reject(new Error('nobody said what was missed'))
+    await settled()
+    expect(end.stream.abortedWith?.message).to.equal('nobody said what was missed')
+    expect([end.asked, seen(end), end.closed(), end.log.errors]).to.deep.equal([[], [], 1, []])
+  })
+
+  it('asks for nothing when the stream has ended meanwhile', async () => {
+    const end = start()
+    end.stream.receive(get(1))
+    end.stream.closeByPeer('close')
+    end.ready.resolve()
+    await settled()
+    expect(end.asked).to.deep.equal([])
+    expect(end.responder.activeAt).to.equal(-Infinity)
+  })
+
+  it('does not count as contact: what was missed is still to be found out', async () => {
+    const end = start()
+    await end.clock.advance(10)
+    end.stream.receive(Buffer.concat([get(1), written(frames => { writeFrame(frames, 2, PING, undefined) })]))
+    expect(end.responder.activeAt).to.equal(-Infinity)
+    end.ready.resolve()
+    await end.clock.advance(10)
+    expect(end.responder.activeAt).to.equal(10)
+  })
+
+  it('counts as contact once it is ready, although nothing is answered then: what came before it is from then on', async () => {
+    const end = startAnsweringEnd({ get: () => new Promise(() => {}) }, { ready: Promise.resolve() })
+    end.stream.receive(get(1))
+    expect(end.responder.activeAt).to.equal(-Infinity)
+    await settled()
+    expect([end.responder.activeAt, end.stream.sends.length]).to.deep.equal([0, 0])
+  })
+})
+
+describe('the answering end of a stream', () => {
+  it('knows when the peer was last heard, and last answered', async () => {
+    const slow = Promise.withResolvers<undefined>()
+    const { stream, clock, responder } = startAnsweringEnd({ get: () => slow.promise })
+    expect(responder.activeAt).to.equal(-Infinity)
+    await clock.advance(10)
+    stream.receive(get(1))
+    expect(responder.activeAt).to.equal(10)
+    await clock.advance(10)
+    expect(responder.activeAt).to.equal(10)
+    // part of a frame is a sign of life as well
+    stream.receive(get(2).subarray(0, 3))
+    expect(responder.activeAt).to.equal(20)
+    await clock.advance(10)
+    slow.resolve(undefined)
+    await settled()
+    expect(responder.activeAt).to.equal(30)
+    await clock.advance(10)
+    responder.close(new Error('enough'))
+    stream.receive(get(3))
+    expect(responder.activeAt).to.equal(30)
+  })
+})

@@ -1,0 +1,291 @@
+import { expect } from 'chai'
+import { Uint8ArrayList } from 'uint8arraylist'
+import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/api/errors.js'
+import { FrameType, HEAD_BYTES, Status, failedFrame } from '../../../src/rpc/wire/frames.js'
+import { plain, startAskingEnd as start } from '../../support/asking-end.js'
+import { settled } from '../../support/fake-clock.js'
+import { written } from '../../support/fake-stream.js'
+import { getOn } from '../../support/get-on.js'
+import { rejection } from '../../support/thrown.js'
+import { CATCH_UP, DIGEST, FORGET, MISSED, PING, PROBE, REMOVE, SET, writeFrame } from '../../../src/rpc/wire/messages.js'
+import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
+import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Requester } from '../../../src/rpc/requester.js'
+import { Lease } from '../../../src/store/lease.js'
+import { ValueRequest } from '../../../src/rpc/requester.js'
+import { FAR } from '../../support/rpc-pair.js'
+
+const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
+
+describe('the asking end of a stream', () => {
+  it('sends the gets of one tick in one send', async () => {
+    const { stream, requester } = start()
+    for (let i = 0; i < 64; i++) void getOn(requester, 'g', `k${i}`, 'get')
+    expect(stream.sends).to.have.length(0)
+    await settled()
+    expect(stream.sends).to.have.length(1)
+    expect(stream.frames).to.have.length(1)
+    expect(stream.requests.map(({ rest }) => rest.toString())).to.deep.equal(Array.from({ length: 64 }, (_, i) => `k${i}`))
+    expect(new Set(stream.requests.map(({ id }) => id)).size).to.equal(64)
+    expect(requester.pending).to.equal(64)
+  })
+
+  it('sends the first half of what is usually open before the tick is over, so that both ends have work', async () => {
+    const { stream, requester } = start()
+    const ask = (count: number): void => { for (let i = 0; i < count; i++) void getOn(requester, 'g', `k${i}`, 'get') }
+    const answer = (ids: readonly number[]): void => { stream.receive(written(frames => { for (const id of ids) frames.bare(FrameType.miss, id) })) }
+    ask(64)
+    await settled()
+    const ids = stream.requests.map(({ id }) => id)
+    answer(ids.slice(0, 40))
+    ask(33)
+    expect(stream.sends).to.have.length(2)
+    expect(stream.requests).to.have.length(64 + 32)
+    await settled()
+    expect(stream.requests).to.have.length(64 + 33)
+  })
+
+  it('keeps few requests for the end of the tick', async () => {
+    const { stream, requester } = start()
+    for (let round = 0; round < 3; round++) {
+      const sent = stream.requests.length
+      for (let i = 0; i < 15; i++) void getOn(requester, 'g', `k${i}`, 'get')
+      expect(stream.requests).to.have.length(sent)
+      await settled()
+      stream.receive(written(frames => { for (const { id } of stream.requests.slice(sent)) frames.bare(FrameType.miss, id) }))
+    }
+    expect(stream.sends).to.have.length(3)
+  })
+
+  it('matches answers to requests by id, in any order', async () => {
+    const { stream, requester } = start()
+    const answers = Array.from({ length: 5 }, (_, i) => getOn(requester, 'g', `k${i}`, 'get'))
+    await settled()
+    for (const { id } of [...stream.requests].reverse()) stream.receive(written(frames => { frames.value(id, plain(Uint8Array.of(id), id)) }))
+    expect(await Promise.all(answers)).to.deep.equal(stream.requests.map(({ id }) => ({ ...plain(Buffer.of(id), id), lease: requester.lease })))
+    expect(requester.pending).to.equal(0)
+  })
+
+  it('knows every kind of answer', async () => {
+    const { stream, requester } = start()
+    const answers = [
+      getOn(requester, 'g', 'k', 'get'), getOn(requester, 'g', 'k', 'moved'), requester.call(REMOVE, { ticket: 7, removal: REMOVAL, hop: 'owner' }), requester.call(FORGET, { ticket: 7, removal: REMOVAL }),
+      requester.call(SET, { ticket: 8, replacement: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'forwarded' }), requester.call(CATCH_UP, 5), requester.call(CATCH_UP, 6), requester.call(PING, undefined), rejection(getOn(requester, 'g', 'k', 'get')).then(err => [err.name, (err.cause as Error).message])
+    ]
+    await settled()
+    const [value, miss, removed, forgot, stored, some, all, pong, failed] = stream.requests.map(({ id }) => id) as [number, number, number, number, number, number, number, number, number]
+    stream.receive(new Uint8ArrayList(
+      written(frames => {
+        frames.value(value, { bytes: Uint8Array.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true })
+        frames.bare(FrameType.miss, miss)
+        writeFrame(frames, removed, DIGEST, 0xfffffffe)
+      }),
+      written(frames => {
+        writeFrame(frames, forgot, DIGEST, 0)
+        writeFrame(frames, stored, DIGEST, 2)
+        writeFrame(frames, some, MISSED, [{ ticket: 3, removal: REMOVAL }])
+        writeFrame(frames, all, MISSED, 'all')
+        writeFrame(frames, pong, DIGEST, 0)
+        frames.failed(failed, Status.loadFailed, 'why')
+      })))
+    expect(await Promise.all(answers)).to.deep.equal([
+      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true, lease: requester.lease }, undefined, 0xfffffffe, undefined,
+      2, [{ ticket: 3, removal: REMOVAL }], 'all', undefined, ['LoadError', 'why']
+    ])
+    expect(requester.pending).to.equal(0)
+  })
+
+  it('rejects what does not fit into a frame, and goes on', async () => {
+    const { stream, requester } = start()
+    const longest = 'k'.repeat(MAX_KEY_BYTES)
+    for (const refused of [
+      getOn(requester, 'g', `${longest}k`, 'get'), getOn(requester, 'g'.repeat(256), 'k', 'get'), requester.call(REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }),
+      requester.call(FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }), requester.call(SET, { ticket: 1, replacement: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) }, hop: 'owner' })
+    ]) expect(await rejection(refused)).to.be.instanceOf(RangeError)
+    expect([requester.pending, stream.sends.length]).to.deep.equal([0, 0])
+    void getOn(requester, 'g', longest, 'get')
+    await settled()
+    expect(stream.requests).to.have.length(1)
+  })
+
+  for (const how of ['close', 'remoteCloseWrite'] as const) {
+    it(`rejects all that is open, and all that follows, after '${how}'`, async () => {
+      const { stream, requester, closed, clock } = start()
+      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(FORGET, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
+      await settled()
+      stream.closeByPeer(how)
+      for (const err of await Promise.all(answers)) expect(err).to.be.instanceOf(ConnectionLostError)
+      expect(await rejection(getOn(requester, 'g', 'c', 'get'))).to.be.instanceOf(ConnectionLostError)
+      expect(closed).to.have.length(1)
+      expect(stream.abortedWith).to.not.equal(undefined)
+      expect([requester.pending, clock.timers]).to.deep.equal([0, 0])
+    })
+  }
+
+  it('closes once', () => {
+    const { stream, requester, closed } = start()
+    requester.close(new Error('first'))
+    requester.close(new Error('second'))
+    stream.closeByPeer('close')
+    expect(closed.map(({ message }) => message)).to.deep.equal(['first'])
+  })
+
+  const garbage: Array<[string, Uint8Array]> = [
+    ['an answer to an unknown id', written(frames => { writeFrame(frames, 99, DIGEST, 0) })],
+    ['a request', written(frames => { frames.get(1, 'get', 'g', 'k') })],
+    ['an impossible length', Buffer.alloc(8, 0xff)],
+    ['a failure without a status', Buffer.from('0000000584' + '00000001', 'hex')],
+    ['a failure whose message is not UTF-8', Buffer.from('0000000784' + '00000001' + '01' + 'ff', 'hex')],
+    ['a value without its ttl', Buffer.from('0000000981' + '00000001' + '00' + '000000', 'hex')],
+    ['a value with an unknown flag', Buffer.from('0000000a81' + '00000001' + '20' + '00000000', 'hex')],
+    ['a value with tags that are none', Buffer.from('0000000b81' + '00000001' + '04' + '00000000' + '00', 'hex')],
+    ['a miss with something behind it', Buffer.from('0000000682' + '00000001' + '00', 'hex')],
+    ['an unknown type', Buffer.from('00000005ff' + '00000001', 'hex')]
+  ]
+  for (const [what, bytes] of garbage) {
+    it(`cuts the stream at ${what}`, async () => {
+      const { stream, requester, closed } = start()
+      const answer = rejection(getOn(requester, 'g', 'k', 'get'))
+      await settled()
+      stream.receive(bytes)
+      expect(await answer).to.be.instanceOf(ProtocolViolationError)
+      expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
+      expect(closed).to.have.length(1)
+    })
+  }
+
+  describe('cuts the stream at an answer of the wrong type:', () => {
+    const asks: Record<string, (requester: Requester) => Promise<unknown>> = {
+      get: requester => getOn(requester, 'g', 'k', 'get'),
+      remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
+      forget: requester => requester.call(FORGET, { ticket: 1, removal: REMOVAL }),
+      set: requester => requester.call(SET, { ticket: 1, replacement: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }),
+      'catch up': requester => requester.call(CATCH_UP, 1),
+      ping: requester => requester.call(PING, undefined),
+      probe: requester => requester.call(PROBE, 'm')
+    }
+    const answers: Record<string, (frames: FrameWriter) => void> = {
+      value: frames => { frames.value(1, plain(Uint8Array.of(1))) },
+      miss: frames => { frames.bare(FrameType.miss, 1) },
+      done: frames => { writeFrame(frames, 1, DIGEST, 0) },
+      missed: frames => { writeFrame(frames, 1, MISSED, []) }
+    }
+    const right: Record<string, string[]> = { get: ['value', 'miss'], 'catch up': ['missed'] }
+    for (const [asked, ask] of Object.entries(asks)) {
+      for (const [answered, answer] of Object.entries(answers)) {
+        const isRight = (right[asked] ?? ['done']).includes(answered)
+        it(`${asked} answered with ${answered}${isRight ? ', which is not one' : ''}`, async () => {
+          const { stream, requester } = start()
+          const outcome = ask(requester).then(() => undefined, (err: unknown) => err)
+          await settled()
+          stream.receive(written(answer))
+          if (isRight) expect([await outcome, stream.abortedWith]).to.deep.equal([undefined, undefined])
+          else expect([await outcome, stream.abortedWith].every(err => err instanceof ProtocolViolationError)).to.equal(true)
+        })
+      }
+    }
+  })
+
+  it('does not take an answer twice', async () => {
+    const { stream, requester } = start()
+    const answer = getOn(requester, 'g', 'k', 'get')
+    await settled()
+    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    await answer
+    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
+  })
+
+  describe('and backpressure', () => {
+    it('sends nothing more until the stream has drained', async () => {
+      const { stream, requester } = start()
+      stream.accepts = false
+      void getOn(requester, 'g', 'a', 'get')
+      await settled()
+      for (let i = 0; i < 10; i++) {
+        void getOn(requester, 'g', 'b', 'get')
+        await settled()
+      }
+      expect(stream.sends).to.have.length(1)
+      stream.drain()
+      await settled()
+      expect(stream.sends).to.have.length(2)
+      expect(stream.requests).to.have.length(11)
+    })
+
+    it('ignores a drain that nothing waits for', async () => {
+      const { stream, requester } = start()
+      stream.drain()
+      void getOn(requester, 'g', 'a', 'get')
+      await settled()
+      expect(stream.sends).to.have.length(1)
+    })
+
+    it('refuses the request that is one too many', async () => {
+      const { stream, requester } = start()
+      for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
+      expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
+      expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
+      stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+      void getOn(requester, 'g', 'k', 'get')
+      expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
+    })
+
+    it('pings, probes, has forgotten and asks what it missed although as many requests wait as may', async () => {
+      const { stream, requester } = start()
+      for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
+      expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))).to.be.instanceOf(OverloadedError)
+      void requester.call(FORGET, { ticket: 1, removal: REMOVAL })
+      void requester.call(CATCH_UP, 1)
+      void requester.call(PING, undefined)
+      void requester.call(PROBE, 'x')
+      await settled()
+      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([FORGET.type, CATCH_UP.type, PING.type, PROBE.type])
+    })
+
+    it('refuses requests while too many bytes wait', async () => {
+      const { stream, requester } = start()
+      stream.writeBufferLength = MAX_OUTBOX_BYTES + 1
+      expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
+      expect(await rejection(requester.call(FORGET, { ticket: 1, removal: REMOVAL }))).to.be.instanceOf(OverloadedError)
+      void requester.call(PING, undefined)
+      expect(requester.pending).to.equal(1)
+    })
+
+    it('is closed by a stream that cannot be written to', async () => {
+      const { stream, requester } = start()
+      stream.breaksWith = new Error('broken pipe')
+      expect((await rejection(getOn(requester, 'g', 'k', 'get'))).message).to.equal('broken pipe')
+      expect(requester.pending).to.equal(0)
+    })
+  })
+})
+
+function startRequest (): { request: ValueRequest, heard: string[] } {
+  const heard: string[] = []
+  const receiver = { answered: () => { heard.push('answered') }, failed: (err: unknown) => { heard.push((err as Error).name) }, whenAborted: () => {} }
+  return { heard, request: new ValueRequest({ peer: FAR, group: 'g', key: 'k', ask: 'get', receiver, onLost: () => { heard.push('lost') } }) }
+}
+
+describe('a request for a value', () => {
+  const miss = Buffer.alloc(HEAD_BYTES)
+  miss[0] = FrameType.miss
+  const lease = new Lease('p', Infinity)
+
+  it('that was answered, or failed, is not asked again when its stream ends in that very moment', () => {
+    for (const [frame, expected] of [[miss, 'answered'], [failedFrame(1, new OverloadedError('too much')), 'OverloadedError']] as const) {
+      const { request, heard } = startRequest()
+      request.settle(frame, lease)
+      request.reject(new ConnectionLostError('gone'))
+      expect(heard).to.deep.equal([expected])
+    }
+  })
+
+  it('whose answer is none is asked again', () => {
+    const { request, heard } = startRequest()
+    expect(() => { request.settle(Buffer.concat([miss, Buffer.alloc(1)]), lease) }).to.throw('a frame of type')
+    request.reject(new ConnectionLostError('gone'))
+    expect(heard).to.deep.equal(['lost'])
+  })
+})

@@ -1,0 +1,101 @@
+// A peer that does not answer: when gets go elsewhere, and when somebody looks what is wrong.
+
+import { expect } from 'chai'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { Requester, ValueRequest } from '../../../src/rpc/requester.js'
+import { PING, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { PEER, plain } from '../../support/asking-end.js'
+import { advanceAnswering, pings, standStill } from '../../support/contact.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { FakeStream, written } from '../../support/fake-stream.js'
+import type { Receiver } from '../../../src/rpc/port.js'
+import type { AskingEnd } from '../../support/asking-end.js'
+
+const PEER_ID = peerIdFromString('12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5')
+
+interface End extends AskingEnd { silences: number[] }
+
+function start (): End {
+  const [stream, clock, closed, silences] = [new FakeStream(), new FakeClock(), [] as Error[], [] as number[]]
+  const requester = new Requester({ stream: stream.stream, peer: PEER, clock, timeout: 10_000, onClose: err => { closed.push(err) }, onSilence: () => { silences.push(clock.now()) } })
+  return { stream, clock, requester, closed, silences }
+}
+
+/** Asks for a value. @returns when it failed, and with what */
+async function ask ({ requester, clock }: End, waits: Receiver['waits']): Promise<string> {
+  return new Promise(resolve => {
+    const receiver: Receiver = { waits, whenAborted: () => {}, answered: () => { resolve('answered') }, failed: err => { resolve(`${clock.now()} ${(err as Error).name}`) } }
+    requester.ask(new ValueRequest({ peer: PEER_ID, group: 'g', key: 'k', ask: 'get', receiver, onLost: () => {} }))
+  })
+}
+
+describe('a silent peer', () => {
+  it('is left after 1.5 s by who has waited for another one, and after five by all others that can go elsewhere', async () => {
+    const end = start()
+    const briefly = ask(end, 'briefly')
+    const long = ask(end, 'long')
+    let isOver = false
+    void ask(end, undefined).then(() => { isOver = true })
+    await end.clock.advance(5_000)
+    expect([await briefly, await long, isOver]).to.deep.equal(['1000 PeerUnreachableError', '4000 PeerUnreachableError', false])
+    expect(end.silences).to.deep.equal([1_000, 4_000])
+  })
+
+  it('is not looked for once a ping on an idle stream is answered, and again from the next request on', async () => {
+    const end = start()
+    await end.clock.advance(10_000)
+    const pinged = end.requester.call(PING, undefined)
+    await end.clock.advance(100)
+    const { timers } = end.clock
+    end.stream.receive(written(frames => { for (const { id } of end.stream.requests) writeFrame(frames, id, PING.answer, undefined) }))
+    await pinged
+    expect(end.clock.timers).to.equal(timers - 1)
+    const briefly = ask(end, 'briefly')
+    await end.clock.advance(1_000)
+    expect(await briefly).to.equal('11100 PeerUnreachableError')
+  })
+
+  it('is not waited for any more by who comes later', async () => {
+    const end = start()
+    void ask(end, undefined)
+    await end.clock.advance(1_000)
+    expect(await ask(end, 'briefly')).to.equal('1000 PeerUnreachableError')
+    await end.clock.advance(3_000)
+    expect(await ask(end, 'long')).to.equal('4000 PeerUnreachableError')
+  })
+
+  it('is none as long as it answers pings: it loads', async () => {
+    const end = start()
+    let isOver = false
+    void ask(end, 'briefly').then(() => { isOver = true })
+    await advanceAnswering(end, 8_000)
+    expect([isOver, end.silences, end.requester.isSilent]).to.deep.equal([false, [], false])
+  })
+
+  it('is heard again with its first answer', async () => {
+    const end = start()
+    void ask(end, undefined)
+    await end.clock.advance(1_000)
+    expect(end.requester.isSilent).to.equal(true)
+    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    expect(end.requester.isSilent).to.equal(false)
+  })
+
+  it('may be none where this process stood still: it is asked once more', async () => {
+    const end = start()
+    void ask(end, 'briefly')
+    await end.clock.advance(500)
+    await standStill(end, 3_000)
+    expect([end.silences, end.requester.isSilent, pings(end).length > 1]).to.deep.equal([[], false, true])
+  })
+
+  it('costs no timer when nothing is open', async () => {
+    const end = start()
+    const answer = ask(end, undefined).catch(() => 'answered')
+    await end.clock.advance(0)
+    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    expect(await answer).to.equal('answered')
+    await end.clock.advance(10_000)
+    expect(end.clock.timers).to.equal(0)
+  })
+})

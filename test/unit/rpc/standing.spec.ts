@@ -1,0 +1,267 @@
+// What the RPC layer knows of its peers: who is in touch, who may hold a lease.
+
+import { expect } from 'chai'
+import { LEASE, REJOIN_TIME } from '../../../src/util/constants.js'
+import { ConnectionLostError, PeerUnreachableError } from '../../../src/api/errors.js'
+import { settled } from '../../support/fake-clock.js'
+import { FakeStream } from '../../support/fake-stream.js'
+import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
+import { rejection } from '../../support/thrown.js'
+import { CATCH_UP, FORGET, PING } from '../../../src/rpc/wire/messages.js'
+
+const [near, far] = [NEAR.toString(), FAR.toString()]
+
+describe('a member, to the one that asks it,', () => {
+  it('grants a lease while it is in touch', async () => {
+    const { clock, near: { network } } = await startRpcPair()
+    expect(network.peer(far).lease).to.equal(undefined)
+    const value = await network.peer(FAR).fetch('g', 'k', 'get')
+    expect(network.peer(far).lease).to.equal(value?.lease)
+    expect(network.peer(far).lease?.peer).to.equal(far)
+    await clock.advance(LEASE - 1)
+    expect(network.peer(far).lease?.isRunning(clock.now())).to.equal(true)
+    await clock.advance(1)
+    expect(network.peer(far).lease).to.equal(undefined)
+    const next = await network.peer(FAR).fetch('g', 'k', 'get')
+    expect(network.peer(far).lease).to.equal(next?.lease)
+    network.peer(FAR).disconnected(new Error('gone'))
+    expect([network.peer(far).lease, next?.lease?.isRunning(clock.now())]).to.deep.equal([undefined, false])
+  })
+
+  it('grants none before it has answered: a request that is open proves nothing', async () => {
+    const { near: { network } } = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
+    void rejection(network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    expect(network.peer(far).lease).to.equal(undefined)
+    await network.peer(FAR).call(PING, undefined)
+    expect(network.peer(far).lease?.peer).to.equal(far)
+  })
+
+  it('was last heard when that was, in either direction, also after the streams have ended', async () => {
+    const { clock, near: { network }, far: { network: other } } = await startRpcPair()
+    expect(network.peer(far).lastContact).to.equal(undefined)
+    await other.peer(NEAR).call(PING, undefined)
+    await clock.advance(100)
+    await network.peer(FAR).call(PING, undefined)
+    expect([network.peer(far).lastContact, other.peer(near).lastContact]).to.deep.equal([100, 100])
+    await clock.advance(100)
+    await other.peer(NEAR).call(PING, undefined)
+    expect([network.peer(far).lastContact, other.peer(near).lastContact]).to.deep.equal([200, 200])
+    network.peer(FAR).disconnected(new Error('gone'))
+    other.peer(NEAR).disconnected(new Error('gone'))
+    await settled()
+    await clock.advance(100)
+    expect([network.peer(far).lastContact, other.peer(near).lastContact]).to.deep.equal([200, 200])
+  })
+
+  it('is not in touch by answering alone: only when it has a stream to this one is it known what this one missed', async () => {
+    const { clock, near: { network } } = await startRpcPair()
+    await clock.advance(100)
+    await network.peer(FAR).call(PING, undefined)
+    expect(network.peer(far).lastContact).to.equal(undefined)
+    network.peer(FAR).disconnected(new Error('gone'))
+    expect(network.peer(far).lastContact).to.equal(undefined)
+  })
+
+  it('has not been heard when its stream has begun: what was missed counts from before that', async () => {
+    const pair = await startRpcPair()
+    await pair.near.network.peer(FAR).call(PING, undefined)
+    await pair.clock.advance(1_000)
+    pair.near.network.peer(FAR).disconnected(new Error('gone'))
+    await settled()
+    let seen: number | undefined
+    pair.far.onPeer = async () => { seen = pair.far.network.peer(near).lastContact }
+    await pair.near.network.peer(FAR).call(PING, undefined)
+    expect(seen).to.equal(0)
+    expect(pair.far.network.peer(near).lastContact).to.equal(1_000)
+  })
+
+  it('has not been heard on a stream that never became ready', async () => {
+    const pair = await startRpcPair()
+    const ready = Promise.withResolvers<void>()
+    pair.far.onPeer = () => ready.promise
+    void rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    ready.reject(new Error('nobody says what was missed'))
+    await settled()
+    expect([pair.far.network.peer(near).lastContact, pair.far.network.holders().size]).to.deep.equal([undefined, 0])
+  })
+})
+
+describe('a member whose machine was suspended, and its clocks with it', () => {
+  it('is told what it has missed since the others last heard of it, whatever it says', async () => {
+    const asked: number[] = []
+    const { clock, near: { network } } = await startRpcPair({
+      far: {
+        catchUp: (_peer, elapsed) => {
+          asked.push(elapsed)
+          return []
+        }
+      }
+    })
+    await network.peer(FAR).fetch('g', 'k', 'get')
+    await network.peer(FAR).call(CATCH_UP, 5)
+    network.peer(FAR).disconnected(new Error('it is silent'))
+    await settled()
+    await clock.advance(60_000)
+    await network.peer(FAR).call(CATCH_UP, 5)
+    // the same stream, much later: what it says now is about a time when it was open
+    await clock.advance(REJOIN_TIME + 1)
+    await network.peer(FAR).call(CATCH_UP, 7)
+    expect(asked).to.deep.equal([5, 60_000, 7])
+  })
+})
+
+describe('a member that asks', () => {
+  it('may hold a lease until one has passed since it was last active', async () => {
+    const { clock, near: { network }, far: { network: other } } = await startRpcPair()
+    expect(other.holders()).to.deep.equal(new Map())
+    await clock.advance(100)
+    await network.peer(FAR).fetch('g', 'k', 'get')
+    expect([other.holders(), network.holders()]).to.deep.equal([new Map([[near, 100 + LEASE]]), new Map()])
+    await clock.advance(200)
+    await network.peer(FAR).call(PING, undefined)
+    expect(other.holders()).to.deep.equal(new Map([[near, 300 + LEASE]]))
+    await clock.advance(LEASE - 1)
+    expect(other.holders()).to.deep.equal(new Map([[near, 300 + LEASE]]))
+    await clock.advance(1)
+    expect(other.holders()).to.deep.equal(new Map())
+  })
+
+  it('may hold it although its stream has ended, and the latest one counts', async () => {
+    const { clock, near: { network }, far: { network: other, accept } } = await startRpcPair()
+    await clock.advance(100)
+    await network.peer(FAR).fetch('g', 'k', 'get')
+    network.peer(FAR).disconnected(new Error('gone'))
+    await settled()
+    await clock.advance(LEASE - 1)
+    expect(other.holders()).to.deep.equal(new Map([[near, 100 + LEASE]]))
+    // one that was just opened and not used takes nothing back
+    accept(new FakeStream(), NEAR)
+    await clock.advance(0)
+    expect(other.holders().get(near)).to.be.at.least(100 + LEASE)
+    await clock.advance(LEASE)
+    expect(other.holders()).to.deep.equal(new Map())
+  })
+
+  it('counts on being told of removals when it has asked what it missed, whether it may be answered or not', async () => {
+    const pair = await startRpcPair()
+    const { clock, near: { network }, far: { network: other } } = pair
+    const ready = Promise.withResolvers<void>()
+    pair.far.onPeer = () => ready.promise
+    await clock.advance(100)
+    await network.peer(FAR).call(CATCH_UP, 1_000)
+    expect([other.holders(), other.peer(near).lastContact]).to.deep.equal([new Map([[near, 100 + LEASE]]), undefined])
+    ready.reject(new Error('nobody says what was missed'))
+    await settled()
+    expect([other.holders(), other.peer(near).lastContact]).to.deep.equal([new Map([[near, 100 + LEASE]]), undefined])
+    await clock.advance(LEASE)
+    expect(other.holders()).to.deep.equal(new Map())
+  })
+
+  it('never holds a lease for longer than is known here', async () => {
+    const { clock, near: { network }, far: { network: other } } = await startRpcPair()
+    for (let i = 0; i < 40; i++) {
+      await clock.advance(i * 37 % 900)
+      const value = await network.peer(FAR).fetch('g', 'k', 'get')
+      expect(value?.lease?.until).to.be.at.most(other.holders().get(near) ?? 0)
+      if (i % 7 === 0) network.peer(FAR).disconnected(new Error('gone'))
+      await settled()
+    }
+  })
+})
+
+describe('a member that is cut off', () => {
+  it('is not answered, nor asked, for the timeout', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) }, near: { get: () => new Promise(() => {}) }, timeout: 10_000 })
+    const { network, aborted } = pair.near
+    const answers = [network.peer(FAR).fetch('g', 'k', 'get'), pair.far.network.peer(NEAR).fetch('g', 'k', 'get')].map(rejection)
+    await network.peer(FAR).call(PING, undefined)
+    const lease = network.peer(far).lease
+    pair.far.dial = () => new Promise(() => {})
+    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    expect(aborted).to.deep.equal([far])
+    expect([lease?.isRunning(pair.clock.now()), network.peer(far).lease]).to.deep.equal([false, undefined])
+    expect((await answers[0])?.message).to.equal('it did not confirm')
+    expect(pair.near.streams[0]?.[0].abortedWith).to.not.equal(undefined)
+    expect(pair.far.streams[0]?.[1].abortedWith).to.not.equal(undefined)
+    // its lease is still known of
+    expect(network.holders()).to.deep.equal(new Map([[far, LEASE]]))
+    expect(await rejection(network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
+    await pair.clock.advance(9_999)
+    expect(await rejection(network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
+    await pair.clock.advance(1)
+    await network.peer(FAR).call(PING, undefined)
+  })
+
+  it('is told of removals all the same, and asked for values again when that has succeeded', async () => {
+    const told: unknown[] = []
+    const pair = await startRpcPair({ far: { forget: (...args) => { told.push(args) } } })
+    const { network } = pair.near
+    await network.peer(FAR).call(PING, undefined)
+    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    const gate = Promise.withResolvers<void>()
+    pair.near.dial = () => gate.promise
+    const forgot = network.peer(FAR).call(FORGET, { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    await settled()
+    expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get')), 'while it is being reached').to.be.instanceOf(PeerUnreachableError)
+    gate.resolve()
+    await forgot
+    expect(told).to.deep.equal([[near, 7, { kind: 'all', group: 'g' }]])
+    await network.peer(FAR).call(PING, undefined)
+  })
+
+  it('is not asked once more by those whose requests were cut off', async () => {
+    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
+    const { network, streams } = pair.near
+    const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
+    await settled()
+    network.peer(FAR).cutOff(new ConnectionLostError('it did not confirm'))
+    expect(await answer).to.be.instanceOf(PeerUnreachableError)
+    expect(streams).to.have.length(1)
+  })
+
+  it('is cut off once, also for its silence', async () => {
+    const pair = await startRpcPair()
+    await pair.near.network.peer(FAR).call(PING, undefined)
+    pair.near.network.peer(FAR).cutOff(Object.assign(new Error('silent'), { name: 'TimeoutError' }))
+    expect(pair.near.aborted).to.deep.equal([far])
+  })
+
+  it('is cut off also while its stream is being opened', async () => {
+    const pair = await startRpcPair()
+    const gate = Promise.withResolvers<void>()
+    pair.near.dial = () => gate.promise
+    const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
+    pair.near.network.peer(FAR).cutOff(new Error('it did not confirm'))
+    // whoever waits for the stream is told at once
+    expect((await answer).message).to.include('it did not confirm')
+    gate.resolve()
+    await settled()
+    expect(pair.near.streams[0]?.[0].abortedWith).to.not.equal(undefined)
+    expect(await rejection(pair.near.network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
+  })
+
+  it('stays so for the timeout although an attempt to reach it fails meanwhile', async () => {
+    const pair = await startRpcPair()
+    const gate = Promise.withResolvers<void>()
+    pair.near.dial = () => gate.promise
+    const answer = rejection(pair.near.network.peer(FAR).call(PING, undefined))
+    pair.near.network.peer(FAR).cutOff(new Error('it did not confirm'))
+    gate.reject(new Error('no route'))
+    await answer
+    pair.near.dial = undefined
+    await pair.clock.advance(5_000)
+    expect((await rejection(pair.near.network.peer(FAR).call(PING, undefined))).message).to.include('it did not confirm')
+  })
+
+  it('may be asked again once it is connected again, or has opened a stream', async () => {
+    const { near: { network }, far: { network: other } } = await startRpcPair()
+    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    network.peer(FAR).reached()
+    await network.peer(FAR).call(PING, undefined)
+    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    await other.peer(NEAR).call(PING, undefined)
+    await network.peer(FAR).call(PING, undefined)
+  })
+})

@@ -1,0 +1,110 @@
+import { expect } from 'chai'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { isRefusal } from '../../../src/transport/error-texts.js'
+import { Ways } from '../../../src/rpc/ways.js'
+import { FakeClock, settled } from '../../support/fake-clock.js'
+import { fakeLog } from '../../support/fake-log.js'
+import { FakeStream } from '../../support/fake-stream.js'
+import { rejection } from '../../support/thrown.js'
+import type { Hearsay } from '../../../src/cluster/membership/surroundings.js'
+import type { Dialler } from '../../../src/rpc/dialler.js'
+import type { Way } from '../../../src/rpc/ways.js'
+import type { Stream } from '@libp2p/interface'
+
+const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
+const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+
+/** @param heardBy - members that hear the peer @param hearsay - what the others say @param leads - whether the first ones lead streams on */
+function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
+  const clock = new FakeClock()
+  const apart: string[] = []
+  let straight = 0
+  const ways = new Ways({
+    protocols: ['/rpc/1.1.0'],
+    dialler: { openStream: direct, get isCrowded () { return isCrowded() } },
+    reach: {
+      way: () => undefined,
+      noteApart: (id, via) => { apart.push(`${id} ${via}`) },
+      hearers: async function * () {
+        yield * heardBy
+        return hearsay
+      }
+    },
+    relay: { open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol')) },
+    peerId: () => FAR,
+    clock,
+    log: fakeLog()
+  })
+  return { clock, apart, straight: () => straight, open: () => ways.open(FAR, 5_000, () => { straight++ }) }
+}
+
+describe('the way to a peer', () => {
+  it('is a connection of the two where there is one, and nobody else is asked', async () => {
+    const { open, apart } = start(async () => new FakeStream().stream, { heardBy: ['b'] })
+    expect([(await open()).via, apart]).to.deep.equal([undefined, []])
+  })
+
+  it('leads through another member at once when its host refuses, and after half a second of silence', async () => {
+    const refusing = start(refused, { heardBy: ['b'] })
+    expect((await refusing.open()).via).to.equal('b')
+    await settled()
+    expect(refusing.apart).to.deep.equal([`${FAR.toString()} b`])
+    const silent = start(() => new Promise(() => {}), { heardBy: ['b'] })
+    const opening = silent.open()
+    await silent.clock.advance(499)
+    let isOpen = false
+    void opening.then(() => { isOpen = true })
+    await settled()
+    expect(isOpen).to.equal(false)
+    await silent.clock.advance(1)
+    expect((await opening).via).to.equal('b')
+  })
+
+  it('is not looked for elsewhere while dials wait for their turn', async () => {
+    let isCrowded = true
+    const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], isCrowded: () => isCrowded })
+    const openedAt = open().then(() => clock.now())
+    const begin = clock.now()
+    await clock.advance(1_900)
+    isCrowded = false
+    await clock.advance(100)
+    expect(await openedAt - begin).to.equal(2_000)
+  })
+
+  for (const heardBy of [[], ['b']]) {
+    it(`opens no stream on a connection that comes when ${heardBy.length === 0 ? 'nobody waits any more' : 'another member leads to the peer'}`, async () => {
+      const connected = Promise.withResolvers<void>()
+      let streams = 0
+      const { clock, open, apart, straight } = start(async (_peer, _protocols, options) => {
+        await connected.promise
+        options?.onConnected?.()
+        streams++
+        return new FakeStream().stream
+      }, { heardBy })
+      const opening = Promise.allSettled([open()])
+      await clock.advance(heardBy.length === 0 ? 10_001 : 500)
+      connected.resolve()
+      await opening
+      await settled()
+      expect([streams, apart, straight()]).to.deep.equal([0, [], heardBy.length])
+    })
+  }
+
+  it('is straight again when the connection works after all', async () => {
+    const late = Promise.withResolvers<Stream>()
+    const { clock, open, straight } = start(() => late.promise, { heardBy: ['b'] })
+    const opening = open()
+    await clock.advance(500)
+    await opening
+    const stream = new FakeStream()
+    late.resolve(stream.stream)
+    await settled()
+    expect([straight(), stream.status]).to.deep.equal([1, 'aborted'])
+  })
+
+  it('ends at a host that refuses only if no other member hears the peer: else it is no dead process', async () => {
+    expect(isRefusal(await rejection(start(refused).open()))).to.equal(true)
+    expect(isRefusal(await rejection(start(refused, { hearsay: 'unknown' }).open()))).to.equal(false)
+    expect(isRefusal(await rejection(start(refused, { heardBy: ['old'], leads: false }).open())), 'with members of earlier versions, which lead nobody on').to.equal(false)
+  })
+})

@@ -1,0 +1,417 @@
+import { expect } from 'chai'
+import * as fc from 'fast-check'
+import { MAX_PACKED_BYTES } from '../../../../src/store/arena.js'
+import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
+import { ProtocolViolationError } from '../../../../src/api/errors.js'
+import { FrameReader } from '../../../../src/rpc/wire/frame-reader.js'
+import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
+import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, idAfter, readBare, readFailure, readGet, readValue, FieldWriter } from '../../../../src/rpc/wire/frames.js'
+import { plain } from '../../../support/asking-end.js'
+import { allOf, framesIn, written } from '../../../support/fake-stream.js'
+import { DIGEST, FORGET, PING, SET, readFrame, writeFrame } from '../../../../src/rpc/wire/messages.js'
+import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
+import { thrownBy } from '../../../support/thrown.js'
+import type { GetRequest } from '../../../../src/rpc/wire/frames.js'
+
+const id = fc.nat({ max: 0xffffffff })
+const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated', 'load', 'reload')
+const name = fc.string({ unit: 'binary', minLength: 1, maxLength: 40 })
+const key = fc.string({ unit: 'binary', maxLength: 60 })
+const value: fc.Arbitrary<Value> = fc.record({
+  ttl: fc.oneof(fc.nat({ max: 0xfffffffc }), fc.constantFrom(Infinity, Number.MAX_VALUE)),
+  bytes: fc.oneof(fc.uint8Array({ maxLength: 80 }), fc.nat({ max: 20_000 }).map(n => new Uint8Array(n).fill(7))).map(bytes => Buffer.from(bytes)),
+  tags: fc.array(name, { maxLength: 4 }),
+  format: fc.constantFrom('messagepack', 'json', ''),
+  mayKeep: fc.boolean(),
+  isPopular: fc.boolean()
+})
+
+/** What is written, and what it reads as. */
+type Seen = [type: number, id: number, rest?: unknown]
+type Step = { write: (frames: FrameWriter) => void, seen: Seen[] }
+const step: fc.Arbitrary<Step> = fc.oneof(
+  fc.record({ id, ask, name, keys: fc.array(key, { minLength: 1, maxLength: 3 }) }).map(({ id, ask, name, keys }): Step =>
+    ({ write: frames => { keys.forEach((key, i) => { frames.get(idAfter(id, i), ask, name, key) }) }, seen: keys.map((key, i) => [FrameType.get, idAfter(id, i), { ask, group: name, key }]) })),
+  fc.record({ id, type: fc.constantFrom(FrameType.miss, FrameType.cancel) }).map(({ id, type }): Step =>
+    ({ write: frames => { frames.bare(type, id) }, seen: [[type, id]] })),
+  fc.record({ id, digest: id }).map(({ id, digest }): Step =>
+    ({ write: frames => { writeFrame(frames, id, DIGEST, digest) }, seen: [[DIGEST.type, id, digest]] })),
+  fc.record({ id, value }).map(({ id, value }): Step =>
+    ({ write: frames => { frames.value(id, value) }, seen: [[FrameType.value, id, value]] })),
+  fc.record({ id, parts: fc.array(fc.uint8Array({ maxLength: 5_000 }), { maxLength: 3 }) }).map(({ id, parts }): Step =>
+    ({ write: frames => { frames.frame(SET.type, id, ...parts) }, seen: [[SET.type, id, Buffer.concat(parts)]] })),
+  fc.record({ id, status: fc.nat({ max: 127 }), message: key }).map(({ id, status, message }): Step =>
+    ({ write: frames => { frames.failed(id, status, message) }, seen: [[FrameType.failed, id, { status, message }]] })))
+
+function read (chunks: readonly Uint8Array[]): Seen[] {
+  const seen: Seen[] = []
+  const reader = new FrameReader(frame => {
+    const [type, id] = [frame.readUInt8(0), frame.readUInt32BE(1)]
+    if (type === FrameType.get) {
+      const { ask, group, keys } = readGet(frame)
+      keys.forEach((key, i) => { seen.push([type, idAfter(id, i), { ask, group, key }]) })
+    } else if (type === FrameType.failed) seen.push([type, id, readFailure(frame)])
+    else if (type === FrameType.value) seen.push([type, id, readValue(frame)])
+    else if (type === DIGEST.type) seen.push([type, id, readFrame(DIGEST, frame)])
+    else if (type === SET.type) seen.push([type, id, Buffer.from(frame.subarray(HEAD_BYTES))])
+    else {
+      readBare(frame)
+      seen.push([type, id])
+    }
+  })
+  for (const chunk of chunks) reader.push(chunk)
+  return seen
+}
+
+describe('frames', () => {
+  it('come out as they went in, wherever the stream is cut once', () => {
+    fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 4 }), steps => {
+      const bytes = written(frames => { for (const { write } of steps) write(frames) })
+      const positions = bytes.length < 400 ? [...bytes.keys()] : [...bytes.keys()].filter(at => at < 60 || at > bytes.length - 60 || at % 997 === 0)
+      for (const at of positions) expect(read([bytes.subarray(0, at), bytes.subarray(at)])).to.deep.equal(steps.flatMap(({ seen }) => seen))
+    }), { numRuns: 40 })
+  })
+
+  it('come out as they went in from chunks of any size, taken from the writer at any time', () => {
+    fc.assert(fc.property(fc.array(fc.tuple(step, fc.boolean()), { minLength: 1, maxLength: 12 }), fc.array(fc.integer({ min: 1, max: 5_000 }), { minLength: 1 }), (steps, sizes) => {
+      const frames = new FrameWriter()
+      const taken: Uint8Array[] = []
+      for (const [{ write }, isTaken] of steps) {
+        write(frames)
+        if (isTaken) taken.push(Uint8Array.from(frames.take().subarray()))
+      }
+      taken.push(allOf(frames))
+      expect(frames.byteLength + frames.longBytes).to.equal(0)
+      const bytes = Buffer.concat(taken)
+      const chunks: Uint8Array[] = []
+      for (let at = 0, i = 0; at < bytes.length; at += sizes[i++ % sizes.length] as number) chunks.push(bytes.subarray(at, at + (sizes[i % sizes.length] as number)))
+      expect(read(chunks)).to.deep.equal(steps.flatMap(([{ seen }]) => seen))
+    }), { numRuns: 100 })
+  })
+
+  it('arrive one byte at a time', () => {
+    const bytes = written(frames => {
+      frames.get(1, 'get', 'group', 'key')
+      writeFrame(frames, 2, PING, undefined)
+      frames.value(3, plain(new Uint8Array(300), 5))
+    })
+    expect(framesIn(...Array.from(bytes, byte => Uint8Array.of(byte))).map(({ type, id }) => [type, id])).to.deep.equal([[1, 1], [3, 2], [129, 3]])
+  })
+
+  it('are these bytes: a test vector for other languages', () => {
+    const hex = (write: (frames: FrameWriter) => void): string => Buffer.from(written(write)).toString('hex')
+    expect(hex(frames => { frames.get(258, 'forwarded', 'g', 'ké') })).to.equal('0000000f' + '01' + '00000102' + '01' + '0167' + '0001' + '0003' + '6bc3a9')
+    expect(hex(frames => { for (const id of [0xffffffff, 0, 1]) frames.get(id, 'get', 'g', `${id % 9}`.repeat(id % 3)) })).to.equal('00000011' + '01' + 'ffffffff' + '00' + '0167' + '0003' + '0000' + '0000' + '0001' + '31')
+    expect(hex(frames => { writeFrame(frames, 0xffffffff, PING, undefined) })).to.equal('00000005' + '03' + 'ffffffff')
+    expect(hex(frames => { frames.bare(FrameType.cancel, 2) })).to.equal('00000005' + '07' + '00000002')
+    expect(hex(frames => { frames.value(2, plain(Uint8Array.of(0xc0), 258)) })).to.equal('0000000b' + '81' + '00000002' + '08' + '00000102' + 'c0')
+    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of()), mayKeep: true }) })).to.equal('0000000a' + '81' + '00000002' + '09' + 'ffffffff')
+    expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9), 0), isPopular: true, tags: ['é', ''] }) })).to.equal('00000010' + '81' + '00000002' + '0e' + '00000000' + '02' + '02c3a9' + '00' + '09')
+    for (const [format, flags, text] of [['messagepack', '08', ''], ['json', '10', '046a736f6e'], ['', '10', '00']] as const) {
+      const frame = '81' + '00000002' + flags + 'ffffffff' + text + '09'
+      expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9)), format }) })).to.equal((frame.length / 2).toString(16).padStart(8, '0') + frame)
+    }
+    expect(hex(frames => { frames.failed(2, 1, 'no', Uint8Array.of(0x80)) })).to.equal('0000000b' + '84' + '00000002' + '81' + '0002' + '6e6f' + '80')
+    expect(hex(frames => { frames.bare(FrameType.miss, 2) })).to.equal('00000005' + '82' + '00000002')
+    expect(hex(frames => { writeFrame(frames, 2, DIGEST, 0xfffefdfc) })).to.equal('00000009' + '83' + '00000002' + 'fffefdfc')
+    expect(hex(frames => { frames.failed(2, 5, 'no') })).to.equal('00000008' + '84' + '00000002' + '05' + '6e6f')
+  })
+
+  it('[long] carry the longest key and the largest value', () => {
+    const longest = 'k'.repeat(MAX_KEY_BYTES)
+    const [request] = framesIn(written(frames => { frames.get(1, 'get', 'g', longest) }))
+    expect(request?.rest.length).to.equal(7 + MAX_KEY_BYTES)
+    const largest = new Uint8Array(MAX_VALUE_BYTES).fill(9)
+    const frames = new FrameWriter()
+    frames.value(1, plain(largest))
+    expect(() => { frames.value(2, plain(new Uint8Array(MAX_VALUE_BYTES + 1))) }).to.throw(RangeError)
+    expect(() => { frames.frame(SET.type, 2, new Uint8Array(MAX_FRAME_BYTES - HEAD_BYTES + 1)) }).to.throw(RangeError)
+    expect([frames.byteLength, frames.longBytes]).to.deep.equal([0, HEAD_BYTES + 5 + MAX_VALUE_BYTES])
+    let seen = 0
+    const reader = new FrameReader(frame => { seen += frame.length })
+    const bytes = allOf(frames)
+    for (let at = 0; at < bytes.length; at += 65_536) reader.push(bytes.subarray(at, at + 65_536))
+    expect(seen).to.equal(HEAD_BYTES + 5 + MAX_VALUE_BYTES)
+    expect(() => readValue(Buffer.alloc(HEAD_BYTES + 5 + MAX_VALUE_BYTES + 1))).to.throw(ProtocolViolationError)
+  })
+
+  it('count as many bytes as they send', () => {
+    fc.assert(fc.property(fc.array(step, { maxLength: 8 }), steps => {
+      const frames = new FrameWriter()
+      for (const { write } of steps) write(frames)
+      const { byteLength } = frames
+      expect(frames.take().byteLength).to.equal(byteLength)
+    }))
+  })
+
+  it('do not copy a large value', () => {
+    for (const [length, at] of [[60_000, 14], [100_000, 4 + HEAD_BYTES + 4 + 10]] as const) {
+      const large = new Uint8Array(length)
+      const frames = new FrameWriter()
+      frames.value(1, plain(large, 5))
+      large[0] = 5
+      expect(frames.take().subarray()[at]).to.equal(5)
+    }
+  })
+
+  it('of an impossible length are refused', () => {
+    for (const length of [0, 1, HEAD_BYTES - 1, MAX_UNCUT_BYTES + 1, 0x7fffffff, 0xffffffff]) {
+      const bytes = Buffer.alloc(64)
+      bytes.writeUInt32BE(length)
+      for (const cut of [0, 1, 3, 4, 5, 64]) {
+        expect(() => { framesIn(bytes.subarray(0, cut), bytes.subarray(cut)) }, `${length} cut at ${cut}`).to.throw(ProtocolViolationError, String(length))
+      }
+    }
+  })
+
+  it('that are announced and do not come cost next to nothing', () => {
+    const announced = Buffer.alloc(9)
+    announced.writeUInt32BE(MAX_UNCUT_BYTES)
+    const before = process.memoryUsage().arrayBuffers
+    const readers = Array.from({ length: 100 }, () => {
+      const reader = new FrameReader(() => {})
+      reader.push(announced)
+      for (let i = 0; i < 10; i++) reader.push(Buffer.alloc(10))
+      return reader
+    })
+    expect(process.memoryUsage().arrayBuffers - before, `held by ${readers.length} readers`).to.be.lessThan(4 * 1024 * 1024)
+  })
+
+  it('of a value hold what it was when they were written, where it may lie in memory that is used on', () => {
+    for (const size of [1, 100, MAX_PACKED_BYTES]) {
+      const bytes = Buffer.alloc(size, 7)
+      const frames = new FrameWriter()
+      frames.value(1, plain(bytes))
+      bytes.fill(0)
+      expect(frames.take().subarray().subarray(-size).every(byte => byte === 7)).to.equal(true)
+    }
+  })
+
+  it('of a value say how long it may be served, in whole milliseconds, never less than none, and never longer than they live', () => {
+    for (const [ttl, seen] of [[0, 0], [-5, 0], [1.9, 1], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xfffffffe], [2 ** 40, 0xfffffffe], [Infinity, Infinity]] as const) {
+      expect(read([written(frames => { frames.value(1, plain(Uint8Array.of(1), ttl)) })])).to.deep.equal([[FrameType.value, 1, plain(Buffer.of(1), seen)]])
+    }
+    for (let length = HEAD_BYTES; length < HEAD_BYTES + 5; length++) expect(() => readValue(Buffer.alloc(length))).to.throw(ProtocolViolationError)
+  })
+
+  describe('of a value', () => {
+    it('either parse or are a protocol violation, and mean exactly their bytes', () => {
+      const frame = fc.record({ flags: fc.constantFrom(8, 9, 10, 11, 12, 13, 14, 15, 32, 33), count: fc.nat({ max: 3 }), length: fc.nat({ max: 4 }), rest: fc.uint8Array({ maxLength: 12 }) })
+        .map(({ flags, count, length, rest }) => Buffer.from([FrameType.value, 0, 0, 0, 1, flags, 0, 0, 0, 5, ...(flags & 4 ? [count, length] : []), ...rest]))
+      fc.assert(fc.property(frame, bytes => {
+        let value: Value
+        try {
+          value = readValue(bytes)
+        } catch (err) {
+          expect(err).to.be.instanceOf(ProtocolViolationError)
+          return
+        }
+        expect(Buffer.from(written(frames => { frames.value(1, value) }).subarray(4)).toString('hex')).to.equal(bytes.toString('hex'))
+      }), { numRuns: 3_000 })
+    })
+
+    it('do not carry more tags than a value may have', () => {
+      const tags = Array<string>(MAX_TAGS + 1).fill('')
+      expect(() => written(frames => { frames.value(1, { ...plain(Uint8Array.of()), tags }) })).to.throw(RangeError)
+      expect(() => readValue(Buffer.from([FrameType.value, 0, 0, 0, 1, 4, 0, 0, 0, 5, 255, tags.length >> 8, tags.length & 255, ...tags.map(() => 0)]))).to.throw(ProtocolViolationError)
+    })
+  })
+
+  describe('of a failure', () => {
+    it('are cut to the limit', () => {
+      const [frame] = framesIn(written(frames => { frames.failed(1, 1, 'x'.repeat(5_000)) }))
+      expect(frame?.rest.length).to.equal(1 + MAX_MESSAGE_BYTES)
+    })
+
+    it('are cut between characters, never inside one', () => {
+      fc.assert(fc.property(fc.nat({ max: 4 }), fc.constantFrom('é', '日', '😀'), (offset, character) => {
+        const message = 'x'.repeat(offset) + character.repeat(1_000)
+        const [frame] = framesIn(written(frames => { frames.failed(1, 1, message) }))
+        const text = frame?.rest.toString('utf8', 1) ?? ''
+        expect(text.includes('\ufffd'), `the end of ${JSON.stringify(text.slice(-3))}`).to.equal(false)
+        expect(message.startsWith(text)).to.equal(true)
+        expect(Buffer.byteLength(text)).to.be.within(MAX_MESSAGE_BYTES - 3, MAX_MESSAGE_BYTES)
+      }))
+    })
+
+    it('with a longer message are a protocol violation', () => {
+      expect(readFailure(Buffer.alloc(HEAD_BYTES + 1 + MAX_MESSAGE_BYTES, 'x')).message).to.have.length(MAX_MESSAGE_BYTES)
+      expect(() => readFailure(Buffer.alloc(HEAD_BYTES + 2 + MAX_MESSAGE_BYTES, 'x'))).to.throw(ProtocolViolationError)
+    })
+
+    it('without a status are a protocol violation', () => {
+      expect(() => readFailure(Buffer.alloc(HEAD_BYTES))).to.throw(ProtocolViolationError)
+    })
+  })
+})
+
+function gets (bytes: Uint8Array): Array<GetRequest | 'other'> {
+  return framesIn(bytes).map(({ type, id, rest }) => {
+    const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), rest])
+    frame.writeUInt32BE(id, 1)
+    return type === FrameType.get ? readGet(frame) : 'other'
+  })
+}
+const taken = (frames: FrameWriter): Uint8Array => Uint8Array.from(frames.take().subarray())
+
+describe('keys asked for one after the other', () => {
+  it('share a frame, of the same group and mode', () => {
+    expect(gets(written(frames => {
+      for (let id = 5; id < 9; id++) frames.get(id, 'get', 'g', `k${id}`)
+    }))).to.deep.equal([{ id: 5, ask: 'get', group: 'g', keys: ['k5', 'k6', 'k7', 'k8'] }])
+  })
+
+  const breaks: Array<[string, (frames: FrameWriter) => void]> = [
+    ['of another group', frames => { frames.get(2, 'get', 'h', 'b') }],
+    ['asked for in another way', frames => { frames.get(2, 'moved', 'g', 'b') }],
+    ['with a gap between their ids', frames => { frames.get(3, 'get', 'g', 'b') }],
+    ['with the id of the one before', frames => { frames.get(1, 'get', 'g', 'b') }]
+  ]
+  for (const [what, write] of breaks) {
+    it(`do not share it when ${what}`, () => {
+      expect(gets(written(frames => {
+        frames.get(1, 'get', 'g', 'a')
+        write(frames)
+      })).map(get => get === 'other' ? [] : get.keys)).to.deep.equal([['a'], ['b']])
+    })
+  }
+
+  it('do not share it with one that is part of a trace, which is written before it', () => {
+    const bytes = written(frames => {
+      frames.get(1, 'get', 'g', 'a')
+      frames.traced({ traceparent: 'parent', tracestate: 'state' }, 2, 'get', 'g', 'b')
+      frames.get(3, 'get', 'g', 'c')
+      frames.traced({}, 4, 'get', 'g', 'd')
+      frames.get(5, 'get', 'g', 'e')
+    })
+    expect(gets(bytes).map(get => get === 'other' ? 'trace' : get.keys.join())).to.deep.equal(['a', 'trace', 'b', 'c,d', 'e'])
+    const trace = framesIn(bytes).find(({ type }) => type === FrameType.trace)
+    expect([trace?.id, trace?.rest.toString()]).to.deep.equal([2, 'parent\nstate'])
+  })
+
+  it('are asked for without the trace that is longer than one may be', () => {
+    const lengths = [MAX_TRACE_BYTES - 1, MAX_TRACE_BYTES].map(length => gets(written(frames => { frames.traced({ traceparent: 'x'.repeat(length) }, 1, 'get', 'g', 'a') })).length)
+    expect(lengths).to.deep.equal([2, 1])
+  })
+
+  it('do not share it when another frame was written between them, of any kind', () => {
+    const others: Array<(frames: FrameWriter) => void> = [
+      frames => { frames.bare(FrameType.cancel, 1) }, frames => { writeFrame(frames, 9, DIGEST, 0) }, frames => { frames.failed(9, 1, '') },
+      frames => { frames.frame(FORGET.type, 9, Buffer.alloc(10)) }, frames => { frames.frame(FORGET.type, 9, Buffer.alloc(10_000)) }
+    ]
+    for (const write of others) {
+      expect(gets(written(frames => {
+        frames.get(1, 'get', 'g', 'a')
+        write(frames)
+        frames.get(2, 'get', 'g', 'b')
+      }))).to.deep.equal([{ id: 1, ask: 'get', group: 'g', keys: ['a'] }, 'other', { id: 2, ask: 'get', group: 'g', keys: ['b'] }])
+    }
+  })
+
+  it('do not share it when the first one was taken', () => {
+    const frames = new FrameWriter()
+    frames.get(1, 'get', 'g', 'a')
+    const first = taken(frames)
+    frames.get(2, 'get', 'g', 'b')
+    expect([gets(first), gets(taken(frames))]).to.deep.equal([[{ id: 1, ask: 'get', group: 'g', keys: ['a'] }], [{ id: 2, ask: 'get', group: 'g', keys: ['b'] }]])
+  })
+
+  it('share it across the end of the ids', () => {
+    expect(gets(written(frames => {
+      for (const id of [0xffffffff, 0, 1]) frames.get(id, 'get', 'g', String(id))
+    }))).to.deep.equal([{ id: 0xffffffff, ask: 'get', group: 'g', keys: ['4294967295', '0', '1'] }])
+  })
+
+  it('are as many in a frame as may be, and no more', () => {
+    const seen = gets(written(frames => {
+      for (let id = 0; id <= MAX_BATCH_KEYS; id++) frames.get(id, 'get', 'g', 'k')
+    }))
+    expect(seen.map(get => get === 'other' ? 0 : get.keys.length)).to.deep.equal([MAX_BATCH_KEYS, 1])
+  })
+
+  it('do not share it where it would be longer than the other end takes', () => {
+    const [long, shorter] = ['k'.repeat(60_000), 'm'.repeat(30_000)]
+    const sizes = framesIn(written(frames => {
+      frames.get(1, 'get', 'g', long)
+      frames.get(2, 'get', 'g', shorter)
+    })).map(({ rest }) => rest.length)
+    expect(sizes).to.deep.equal([60_007, 30_007])
+  })
+
+  it('come out as they went in, however long they are and whenever they are taken', () => {
+    const key = fc.oneof(fc.string({ unit: 'binary', maxLength: 30 }), fc.nat({ max: 21_000 }).map(n => 'é'.repeat(n)), fc.nat({ max: MAX_KEY_BYTES }).map(n => 'k'.repeat(n)))
+    const step = fc.record({ ask: fc.constantFrom<Ask>('get', 'moved'), group: fc.constantFrom('g', 'ü'), key, isTaken: fc.nat({ max: 5 }).map(n => n === 0) })
+    fc.assert(fc.property(fc.array(step, { maxLength: 40 }), fc.nat({ max: 0xffffffff }), (steps, first) => {
+      const frames = new FrameWriter()
+      const chunks: Uint8Array[] = []
+      steps.forEach(({ ask, group, key, isTaken }, i) => {
+        frames.get(idAfter(first, i), ask, group, key)
+        if (!isTaken) return
+        const { byteLength } = frames
+        chunks.push(taken(frames))
+        expect(chunks.at(-1)?.byteLength).to.equal(byteLength)
+      })
+      chunks.push(taken(frames))
+      expect(Math.max(0, ...framesIn(Buffer.concat(chunks)).map(({ rest }) => HEAD_BYTES + rest.length))).to.be.at.most(MAX_UNCUT_BYTES)
+      const seen = gets(Buffer.concat(chunks)).flatMap(get => get === 'other' ? [] : get.keys.map((key, i) => ({ id: idAfter(get.id, i), ask: get.ask, group: get.group, key })))
+      expect(seen).to.deep.equal(steps.map(({ ask, group, key }, i) => ({ id: idAfter(first, i), ask, group, key })))
+    }), { numRuns: 200 })
+  })
+
+  it('are refused in a frame that is longer than one which is not sent in parts', () => {
+    const fields = new FieldWriter().u8(1).u32(1).u8(0).shortText('g').u16(2)
+    for (const key of ['k'.repeat(MAX_KEY_BYTES), 'm'.repeat(MAX_KEY_BYTES)]) fields.text(key)
+    expect(() => readGet(fields.bytes)).to.throw(ProtocolViolationError, `at most ${MAX_UNCUT_BYTES}`)
+  })
+
+  it('are refused when there are none, or more than may be', () => {
+    for (const count of [0, MAX_BATCH_KEYS + 1, 0xffff]) {
+      const fields = new FieldWriter().u8(1).u32(1).u8(0).shortText('g').u16(count)
+      for (let i = 0; i < count; i++) fields.text('')
+      expect(() => readGet(fields.bytes), `${count} keys`).to.throw(ProtocolViolationError)
+    }
+  })
+})
+
+describe('frames of a get', () => {
+  it('either parse or are a protocol violation, whatever the bytes', () => {
+    const frame = fc.oneof(
+      fc.uint8Array({ minLength: HEAD_BYTES, maxLength: 40 }),
+      // lengths that nearly add up are the interesting ones
+      fc.record({ mode: fc.nat({ max: 4 }), group: fc.nat({ max: 12 }), count: fc.nat({ max: 3 }), keyLength: fc.nat({ max: 6 }), rest: fc.uint8Array({ maxLength: 16 }) })
+        .map(({ mode, group, count, keyLength, rest }) => Uint8Array.of(1, 0, 0, 0, 1, mode, group, ...rest.subarray(0, group), 0, count, 0, keyLength, ...rest.subarray(group))))
+    fc.assert(fc.property(frame, bytes => {
+      const err = thrownBy(() => readGet(Buffer.from(bytes)))
+      if (err !== undefined) expect(err).to.be.instanceOf(ProtocolViolationError)
+    }), { numRuns: 5_000 })
+  })
+
+  it('that parse mean exactly their bytes: written again they are the same', () => {
+    const body = fc.record({ mode: fc.nat({ max: 2 }), group: fc.uint8Array({ maxLength: 12 }), keys: fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 3 }) })
+    fc.assert(fc.property(body, ({ mode, group, keys }) => {
+      const frame = Buffer.from([1, 0, 0, 0, 1, mode, group.length, ...group, 0, keys.length, ...keys.flatMap(key => [0, key.length, ...key])])
+      let request
+      try {
+        request = readGet(frame)
+      } catch (err) {
+        expect(err).to.be.instanceOf(ProtocolViolationError)
+        return
+      }
+      const { id, ask, group: name, keys: texts } = request
+      const again = written(frames => { texts.forEach((text, i) => { frames.get(idAfter(id, i), ask, name, text) }) })
+      expect(Buffer.from(again.subarray(4)).toString('hex')).to.equal(frame.toString('hex'))
+    }), { numRuns: 2_000 })
+  })
+
+  it('that cannot be written leave the writer as it was', () => {
+    const frames = new FrameWriter()
+    writeFrame(frames, 1, PING, undefined)
+    const tooLong = ['k'.repeat(MAX_KEY_BYTES + 1), 'é'.repeat(MAX_KEY_BYTES / 2 + 1)]
+    for (const key of tooLong) expect(() => { frames.get(2, 'get', 'g', key) }).to.throw(RangeError)
+    frames.get(2, 'get', 'g', 'a')
+    for (const key of tooLong) expect(() => { frames.get(3, 'get', 'g', key) }).to.throw(RangeError)
+    frames.get(3, 'get', 'g', 'b')
+    writeFrame(frames, 4, PING, undefined)
+    expect(gets(taken(frames)).flatMap(get => get === 'other' ? get : [get.id, ...get.keys])).to.deep.equal(['other', 2, 'a', 3, 'b', 'other'])
+  })
+})

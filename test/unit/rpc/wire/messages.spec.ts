@@ -1,0 +1,299 @@
+import { expect } from 'chai'
+import * as fc from 'fast-check'
+import { bytes as asBytes } from '../../../../src/store/codec/built-in.js'
+import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
+import { ProtocolViolationError } from '../../../../src/api/errors.js'
+import { stringsOf } from '../../../../src/store/ascii-keys.js'
+import { FoundWriter } from '../../../../src/rpc/wire/found-values.js'
+import { FrameReader } from '../../../../src/rpc/wire/frame-reader.js'
+import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
+import { FieldWriter, HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
+import { written } from '../../../support/fake-stream.js'
+import { thrownBy } from '../../../support/thrown.js'
+import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, readFrame, writeFrame } from '../../../../src/rpc/wire/messages.js'
+import type { FrameBody } from '../../../../src/rpc/wire/messages.js'
+import { NO_FIGURES } from '../../../support/group-figures.js'
+import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
+import type { Announced, Hop, Removal, Replacement } from '../../../../src/rpc/wire/removal.js'
+
+const name = fc.string({ unit: 'binary', maxLength: 40 })
+const removal: fc.Arbitrary<Removal> = fc.oneof(
+  fc.record({ kind: fc.constant('keys' as const), group: name, keys: fc.array(name, { minLength: 1, maxLength: 6 }) }),
+  fc.record({ kind: fc.constant('tag' as const), group: name, tag: name }),
+  fc.record({ kind: fc.constant('all' as const), group: name }))
+const hop = fc.constantFrom<Hop>('owner', 'forwarded')
+const ticket = fc.maxSafeNat()
+const replacement: fc.Arbitrary<Replacement> = fc.record({
+  group: name,
+  key: name,
+  bytes: fc.oneof(fc.uint8Array({ maxLength: 50 }), fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))).map(bytes => Buffer.from(bytes)),
+  ttl: fc.oneof(fc.nat({ max: 0xfffffffc }), fc.constantFrom(Infinity, Number.MAX_VALUE)),
+  tags: fc.array(name, { maxLength: 4 }),
+  format: name
+})
+
+/** The frame that `write` writes, without its length. */
+function frameOf (write: (frames: FrameWriter) => void): Buffer {
+  const frames: Buffer[] = []
+  new FrameReader(frame => { frames.push(Buffer.from(frame)) }).push(written(write))
+  expect(frames).to.have.length(1)
+  return frames[0] as Buffer
+}
+const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toString('hex')
+
+describe('frames for many keys', () => {
+  const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, GET_MANY, { group, keys }) })
+
+  it('bring names and keys as they were, in ASCII or not', () => {
+    const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
+    fc.assert(fc.property(fc.oneof(ascii, name), fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })), (group, keys) => {
+      const read = readFrame(GET_MANY, asking(group, keys))
+      expect([read.group, stringsOf(read.keys)]).to.deep.equal([group, keys])
+    }))
+  })
+
+  it('tell a name from the previous one whose letters are its bytes', () => {
+    expect(['Ã©', 'é'].map(group => readFrame(GET_MANY, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
+  })
+
+  it('are refused where the keys are cut off, or are not UTF-8', () => {
+    const cut = asking('g', ['one', 'two']).subarray(0, -1)
+    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(GET_MANY, frame)).to.throw(ProtocolViolationError)
+  })
+
+  it('keep their keys when the next request is written before they leave', () => {
+    for (const length of [10, 16_300, 16_400, 20_000]) {
+      const frame = frameOf(frames => {
+        writeFrame(frames, 1, GET_MANY, { group: 'g', keys: ['a'.repeat(length)] })
+        writeFrame(new FrameWriter(), 2, GET_MANY, { group: 'g', keys: ['b'.repeat(length)] })
+      })
+      expect(stringsOf(readFrame(GET_MANY, frame).keys)).to.deep.equal(['a'.repeat(length)])
+    }
+  })
+
+  it('hand out values at whole words, and without a copy only from a small buffer that holds little else', () => {
+    const isKept = (count: number, spare: number): boolean => {
+      const bytes = new Uint8Array(100).fill(7)
+      const found = new FoundWriter()
+      for (let i = 0; i < count; i++) found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, bytes.length, Infinity, [], false)
+      const frame = frameOf(frames => { writeFrame(frames, 1, GET_MANY.answer, found.finish('f')) })
+      const arrived = Buffer.alloc(spare + frame.length).fill(frame, spare).subarray(spare)
+      const values = readFrame(GET_MANY.answer, arrived)
+      for (let i = 0; i < count; i++) expect([values.next(), values.value, values.value.byteOffset % 4]).to.deep.equal([true, bytes, 0])
+      return asBytes().decode(values.value).buffer === arrived.buffer
+    }
+    expect([isKept(100, 16), isKept(200, 16), isKept(100, 5_000)]).to.deep.equal([true, false, false])
+  })
+
+  it('keep their values when the next answer is written before they leave', () => {
+    for (let length = 16_000; length <= 16_384; length += 4) {
+      const frame = frameOf(frames => {
+        for (const fill of [1, 2]) {
+          const bytes = new Uint8Array(length).fill(fill)
+          const found = new FoundWriter()
+          found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, length, Infinity, [], false)
+          if (fill === 1) writeFrame(frames, 1, GET_MANY.answer, found.lend('f'.repeat(MAX_NAME_BYTES)))
+        }
+      })
+      expect(frame.subarray(-length).equals(Buffer.alloc(length, 1)), `${length} bytes`).to.equal(true)
+    }
+  })
+})
+
+describe('frames of removals', () => {
+  it('are refused when more was missed than anybody tells', () => {
+    const long = Buffer.alloc(16 * 1024 * 1024 + HEAD_BYTES + 1)
+    long[0] = MISSED.type
+    expect(() => readFrame(MISSED, long)).to.throw(ProtocolViolationError, 'expected at most')
+  })
+
+  it('come out as they went in', () => {
+    fc.assert(fc.property(removal, hop, ticket, replacement, (removal, hop, ticket, replacement) => {
+      expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) }))).to.deep.equal({ hop, ticket, removal })
+      expect(readFrame(FORGET, frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket, removal }) }))).to.deep.equal({ ticket, removal })
+      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, replacement, hop }) }))).to.deep.equal({ hop, ticket, replacement })
+    }))
+    fc.assert(fc.property(fc.array(fc.record({ ticket, removal }), { maxLength: 8 }), missed => {
+      expect(readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed) }))).to.deep.equal(missed)
+    }))
+    expect(readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, 'all') }))).to.equal('all')
+  })
+
+  it('are these bytes: a test vector for other languages', () => {
+    const [ticketHex, keysHex] = ['433fffffffffffff', '00' + '0167' + '0002' + '0003' + '6bc3a9' + '0000']
+    const keys: Removal = { kind: 'keys', group: 'g', keys: ['ké', ''] }
+    expect(hex(frames => { writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' }) })).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
+    expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } }) })).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
+    expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
+    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
+      .to.equal('0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
+    expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('06' + '00000001' + '00000102')
+    expect(hex(frames => { writeFrame(frames, 1, MISSED, [{ ticket: Number.MAX_SAFE_INTEGER, removal: keys }, { ticket: 1, removal: { kind: 'all', group: '' } }]) })).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
+    expect(hex(frames => { writeFrame(frames, 1, MISSED, 'all') })).to.equal('85' + '00000001' + '01' + '00000000')
+  })
+
+  it('name a member to be probed in 1 to 128 bytes', () => {
+    expect(hex(frames => { writeFrame(frames, 258, PROBE, 'ab') })).to.equal('08' + '00000102' + '6162')
+    const probeOf = (member: string): Buffer => frameOf(frames => { frames.frame(PROBE.type, 1, Buffer.from(member)) })
+    expect(readFrame(PROBE, probeOf('x'.repeat(128)))).to.have.length(128)
+    for (const member of ['', 'x'.repeat(129), 'é'.repeat(65)]) expect(() => readFrame(PROBE, probeOf(member))).to.throw(ProtocolViolationError)
+  })
+
+  it('say for how long somebody was away, in whole milliseconds, rather too many, up to what there is room for', () => {
+    for (const [elapsed, seen] of [[-1, 0], [0, 0], [1.2, 2], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xffffffff], [2 ** 40, 0xffffffff], [Infinity, 0xffffffff], [NaN, 0xffffffff]] as const) {
+      expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
+    }
+  })
+
+  it('either parse or are a protocol violation, whatever the bytes, and mean exactly them', () => {
+    const body = fc.oneof(
+      fc.uint8Array({ maxLength: 60 }),
+      // a frame with one byte changed, put in or left out is the interesting one
+      fc.record({ removal, ticket, hop, replacement, which: fc.nat({ max: 3 }), at: fc.nat({ max: 80 }), change: fc.constantFrom('set', 'insert', 'delete'), byte: fc.nat({ max: 255 }) })
+        .map(({ removal, ticket, hop, replacement, which, at, change, byte }) => {
+          const writers: Array<(frames: FrameWriter) => void> = [
+            frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) },
+            frames => { writeFrame(frames, 1, FORGET, { ticket, removal }) },
+            frames => { writeFrame(frames, 1, SET, { ticket, replacement, hop }) },
+            frames => { writeFrame(frames, 1, MISSED, [{ ticket, removal }, { ticket, removal }]) }
+          ]
+          const rest = [...frameOf(writers[which] as (frames: FrameWriter) => void).subarray(HEAD_BYTES)]
+          rest.splice(at % (rest.length + 1), change === 'insert' ? 0 : 1, ...(change === 'delete' ? [] : [byte]))
+          return Uint8Array.from(rest)
+        }))
+    const rewrite = <T>(content: FrameBody<T>) => (bytes: Uint8Array): void => {
+      const frame = Buffer.from([content.type, 0, 0, 0, 1, ...bytes])
+      const frames = new FrameWriter()
+      const err = thrownBy(() => { writeFrame(frames, 1, content, readFrame(content, frame)) })
+      if (err !== undefined) expect(err).to.be.instanceOf(ProtocolViolationError)
+      else expect(Buffer.from(frames.take().subarray()).subarray(4).toString('hex')).to.equal(frame.toString('hex'))
+    }
+    const rewrites = [rewrite(REMOVE), rewrite(FORGET), rewrite(SET), rewrite(CATCH_UP), rewrite(PROBE), rewrite(MISSED)]
+    fc.assert(fc.property(body, bytes => { for (const each of rewrites) each(bytes) }), { numRuns: 3_000 })
+  })
+
+  it('of more bytes than any member sends are a protocol violation: they would be worked on in one go', () => {
+    const frame = (keyBytes: number): Removal => ({ kind: 'keys', group: 'g', keys: Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(keyBytes, 'x')) })
+    for (const [removal, isTooLong] of [[frame(MAX_REMOVAL_BYTES / 64 - 10), false], [frame(MAX_REMOVAL_BYTES / 64 - 1), true]] as const) {
+      const ways = [
+        () => readFrame(FORGET, frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket: 1, removal }) })),
+        () => readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal, hop: 'owner' }) }))
+      ]
+      for (const each of ways) expect(thrownBy(each) instanceof ProtocolViolationError).to.equal(isTooLong)
+    }
+  })
+
+  it('with a ticket that is no whole number below 2⁵³ are a protocol violation', () => {
+    for (const ticket of [-1, -0, 0.5, NaN, Infinity, -Infinity, 2 ** 53]) {
+      const frame = frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket, removal: { kind: 'all', group: 'g' } }) })
+      expect(() => readFrame(FORGET, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
+    }
+  })
+
+  it('[long] carry the largest value under the longest names', () => {
+    const largest: Replacement = {
+      group: 'g'.repeat(MAX_NAME_BYTES), key: 'k'.repeat(MAX_KEY_BYTES), bytes: Buffer.alloc(MAX_VALUE_BYTES), ttl: 5, tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)), format: 'f'.repeat(MAX_NAME_BYTES)
+    }
+    const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: largest, hop: 'owner' }) })
+    expect(frame.length).to.equal(MAX_FRAME_BYTES)
+    expect(readFrame(SET, frame).replacement.bytes.length).to.equal(MAX_VALUE_BYTES)
+  })
+
+  it('that cannot be written leave the writer as it was', () => {
+    const frames = new FrameWriter()
+    const good: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
+    const bad: Array<() => void> = [
+      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
+      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') } }) },
+      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) } }) },
+      () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'all', group: 'é'.repeat(128) }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) }, hop: 'owner' }) }
+    ]
+    for (const write of bad) expect(write).to.throw(RangeError)
+    expect(frames.byteLength).to.equal(0)
+  })
+
+  describe('that were missed', () => {
+    const missedOf = (missed: readonly Removal[]): readonly Announced[] | 'all' => readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed.map((removal, ticket) => ({ ticket, removal }))) }))
+
+    it('are everything when they are more than a frame holds', () => {
+      const long: Removal = { kind: 'keys', group: 'g', keys: Array<string>(60).fill('k'.repeat(MAX_KEY_BYTES)) }
+      expect(missedOf([long, long, long, long])).to.have.length(4)
+      expect(missedOf([long, long, long, long, long])).to.equal('all')
+    })
+
+    it('are everything when they are more than a log holds', () => {
+      const tags = Array<Removal>(MAX_LOGGED_REMOVALS).fill({ kind: 'tag', group: 'g', tag: 't' })
+      expect(missedOf(tags)).to.have.length(MAX_LOGGED_REMOVALS)
+      expect(missedOf([...tags, { kind: 'all', group: 'g' }])).to.equal('all')
+      const keys: Removal = { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS).fill('') }
+      expect(missedOf([keys, keys, keys, keys])).to.have.length(4)
+      expect(missedOf([keys, keys, keys, keys, keys])).to.equal('all')
+      expect(missedOf([{ ...keys, keys: [...keys.keys, ''] }])).to.equal('all')
+    })
+
+    it('are refused when a peer sends more, whatever it announces', () => {
+      const bytes = Buffer.alloc(HEAD_BYTES + 5 + 10 * (MAX_LOGGED_REMOVALS + 1), 0)
+      bytes[0] = MISSED.type
+      bytes.writeUInt32BE(MAX_LOGGED_REMOVALS + 1, HEAD_BYTES + 1)
+      for (let at = HEAD_BYTES + 5 + 8; at < bytes.length; at += 10) bytes[at] = 2
+      expect(() => readFrame(MISSED, bytes)).to.throw(ProtocolViolationError, String(MAX_LOGGED_REMOVALS))
+      bytes.writeUInt32BE(0xffffffff, HEAD_BYTES + 1)
+      expect(() => readFrame(MISSED, bytes)).to.throw(ProtocolViolationError)
+    })
+  })
+})
+
+describe('figures of a member', () => {
+  const number = fc.double({ min: 0, noNaN: true, noDefaultInfinity: true }).map(Math.abs)
+  const waits = fc.array(fc.tuple(fc.nat({ max: 255 }), number), { maxLength: 5 })
+  const numbers = (...names: string[]): Record<string, fc.Arbitrary<number>> => Object.fromEntries(names.map(name => [name, number]))
+  const event = { name, id: name, ago: fc.nat() }
+  const figures = fc.record({
+    version: name,
+    runtime: name,
+    process: fc.record(numbers('uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news')),
+    waits,
+    groups: fc.array(fc.record({
+      name,
+      ...numbers(...Object.keys(NO_FIGURES).filter(name => typeof NO_FIGURES[name as keyof GroupFigures] === 'number')),
+      slowest: fc.array(fc.record({ key: name, ms: number }), { maxLength: 3 }),
+      failure: name
+    }), { maxLength: 3 }),
+    hottest: fc.array(fc.record({ group: name, key: name, rate: number }), { maxLength: 3 }),
+    held: fc.array(fc.option(fc.record({ where: fc.constantFrom('main', 'stale', 'hot'), bytes: number, age: number, ttl: fc.oneof(number, fc.constant(Infinity)), tags: fc.array(name, { maxLength: 3 }) }), { nil: undefined }), { maxLength: 3 }),
+    past: fc.array(fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'unreached'), waits }), { maxLength: 3 }),
+    news: fc.record({ door: name, events: fc.array(fc.record({ kind: fc.constantFrom('join', 'leave', 'fail', 'dismiss'), ...event }), { maxLength: 3 }), missing: fc.array(fc.record(event), { maxLength: 3 }), holdings: fc.array(fc.record({ name, largest: fc.array(fc.record({ key: name, bytes: fc.nat() }), { maxLength: 2 }), beginnings: fc.array(fc.record({ beginning: name, bytes: fc.nat(), items: fc.nat() }), { maxLength: 2 }), slow: fc.array(fc.record({ key: name, ms: fc.nat(), ago: fc.nat() }), { maxLength: 2 }) }), { maxLength: 2 }) })
+  }, { requiredKeys: ['version', 'runtime', 'process', 'waits', 'groups', 'hottest', 'held', 'past'] }) as unknown as fc.Arbitrary<Figures>
+
+  it('come out as they went in, and so does the question for them', () => {
+    fc.assert(fc.property(figures, figures => {
+      expect(readFrame(FIGURES.answer, frameOf(frames => { writeFrame(frames, 1, FIGURES.answer, figures) }))).to.deep.equal(figures)
+    }))
+    for (const wanted of [{ past: true }, { past: false }, { past: false, news: true as const }]) {
+      const question = { ...wanted, keys: [{ group: 'g', key: 'ké' }] }
+      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, isOld: false, ...question })
+    }
+  })
+
+  it('of version 0.1 give the names of the groups', () => {
+    const fields = new FieldWriter().shortText('0.1.0').shortText('Node.js').u8(1).f64(5).u8(1).u8(3).f64(2).u16(2)
+    for (const name of ['users', 'pages']) fields.shortText(name).u8(2).f64(1).f64(2).u8(1).text('slow').f64(9).text('failure')
+    const frame = frameOf(frames => { frames.frame(FIGURES.answer.type, 1, fields.u8(0).u8(0).u8(0).bytes) })
+    expect(readFrame(FIGURES.answer, frame)).to.deep.equal({ isOld: true, groups: [{ name: 'users' }, { name: 'pages' }] })
+  })
+
+  it('are refused when a field is missing or of another type, and not for a field that is unknown', () => {
+    const [sample] = fc.sample(figures, { numRuns: 1, seed: 1 })
+    const answered = (changes: object): unknown => readFrame(FIGURES.answer, frameOf(frames => {
+      writeFrame(frames, 1, FIGURES.answer, { ...sample, ...changes } as Figures)
+    }))
+    expect(answered({ later: 1 })).to.have.property('version')
+    for (const changes of [{ version: 5 }, { process: null }, { groups: [{}] }, { waits: [['1', 2]] }, { news: { door: '' } }]) {
+      expect(() => answered(changes), JSON.stringify(changes)).to.throw(ProtocolViolationError, 'figures that cannot be read')
+    }
+  })
+})

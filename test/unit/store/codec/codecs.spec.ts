@@ -1,0 +1,74 @@
+import { expect } from 'chai'
+import * as fc from 'fast-check'
+import { bytes, json } from '../../../../src/store/codec/built-in.js'
+
+describe('json()', () => {
+  it('gives JSON values back as they were, from a view as well', () => {
+    fc.assert(fc.property(fc.jsonValue(), value => {
+      const encoded = json<unknown>().encode(value)
+      const view = Buffer.concat([Buffer.from('junk'), encoded, Buffer.from('junk')]).subarray(4, 4 + encoded.length)
+      expect(json().decode(view)).to.deep.equal(JSON.parse(JSON.stringify(value)))
+    }))
+    expect(Buffer.from(json().encode({ a: 'é' })).toString()).to.equal('{"a":"é"}')
+  })
+
+  it('refuses what JSON cannot say, and bytes that are no JSON', () => {
+    const circular: unknown[] = []
+    circular.push(circular)
+    for (const value of [undefined, () => 1, Symbol('s'), 5n, circular]) expect(() => json().encode(value)).to.throw(TypeError)
+    expect(() => json().decode(Buffer.from('{'))).to.throw(SyntaxError)
+  })
+})
+
+describe('bytes()', () => {
+  for (const kind of [Uint8Array, Buffer]) {
+    it(`copies a ${kind.name} in`, () => {
+      const value = kind.from([1, 2, 3])
+      const encoded = bytes().encode(value)
+      value[0] = 9
+      expect([...encoded]).to.deep.equal([1, 2, 3])
+      expect([...bytes().decode(encoded)]).to.deep.equal([1, 2, 3])
+    })
+  }
+
+  it('gives out what is the whole of its buffer as it is, and a copy of what is a part of a larger one', () => {
+    for (const size of [0, 3, 100_000]) {
+      const whole = new Uint8Array(size)
+      expect(bytes().decode(whole)).to.equal(whole)
+      const around = new Uint8Array(size * 1.2 + 10).fill(7)
+      for (const view of [around.subarray(0, size), around.subarray(5, size + 5), around.subarray(10, size + 10)]) {
+        const decoded = bytes().decode(view)
+        expect([decoded.byteLength, decoded.buffer === around.buffer]).to.deep.equal([size, false])
+        expect(decoded.every(byte => byte === 7)).to.equal(true)
+      }
+    }
+  })
+
+  it('leaves a long one in its buffer that holds little else', () => {
+    const around = new Uint8Array(1_000_000)
+    expect(bytes().decode(around.subarray(10)).buffer).to.equal(around.buffer)
+    expect(bytes().decode(around.subarray(101_000)).buffer).to.not.equal(around.buffer)
+  })
+
+  it('gives out short ones from shared buffers, each its own part, which cannot be given to another thread', () => {
+    const codec = bytes()
+    const around = new Uint8Array(2_000)
+    const decoded = Array.from({ length: 100 }, (_, i) => codec.decode(around.fill(i).subarray(0, 500)))
+    for (const [i, value] of decoded.entries()) expect(value.every(byte => byte === i)).to.equal(true)
+    expect(new Set(decoded.map(({ buffer }) => buffer)).size).to.equal(Math.ceil(100 / 16))
+    try {
+      structuredClone(decoded[0], { transfer: [(decoded[0] as Uint8Array<ArrayBuffer>).buffer] })
+    } catch (err) {
+      // Node 20 copies it, later versions refuse
+      expect((err as Error).name).to.equal('DataCloneError')
+    }
+    expect(decoded.map(({ byteLength }) => byteLength)).to.deep.equal(decoded.map(() => 500))
+    expect(codec.decode(around.subarray(0, 1_025)).buffer.byteLength).to.equal(1_025)
+  })
+
+  it('refuses what are no bytes', () => {
+    for (const value of ['text', [1, 2], new ArrayBuffer(2), Uint16Array.of(1), null, undefined]) {
+      expect(() => bytes().encode(value as unknown as Uint8Array)).to.throw(TypeError, /^expected a Uint8Array, got /)
+    }
+  })
+})

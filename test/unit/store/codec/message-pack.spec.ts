@@ -1,0 +1,253 @@
+// What comes back of what a loader returns. structuredClone is the yardstick.
+
+import { expect } from 'chai'
+import * as fc from 'fast-check'
+import { Packr } from 'msgpackr/pack'
+import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
+import { inspect } from 'node:util'
+import { runInNewContext } from 'node:vm'
+import { messagePack } from '../../../../src/store/codec/message-pack.js'
+import { thrownBy } from '../../../support/thrown.js'
+
+const codec = messagePack<unknown>()
+const again = (value: unknown): unknown => codec.decode(codec.encode(value))
+/** MessagePack without this project's extensions. */
+const bare = new Packr({ useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true })
+
+/** Without a byte order mark at its start, which msgpackr drops where it reads: such a text has a form of its own. */
+const text = fc.string({ unit: 'binary' }).filter(string => !string.startsWith('\ufeff'))
+const leaf = fc.oneof(
+  text, fc.double().filter(number => !Object.is(number, -0)), fc.integer(), fc.boolean(), fc.bigInt(), fc.bigInt({ min: -(2n ** 70n), max: 2n ** 70n }),
+  fc.constantFrom(null, undefined, NaN, Infinity), fc.date({ noInvalidDate: true }), fc.uint8Array(), fc.int32Array(), fc.float64Array(), fc.uint8Array().map(bytes => Buffer.from(bytes)))
+const plain = fc.letrec(tie => ({
+  value: fc.oneof({ depthSize: 'small' }, leaf, fc.array(tie('value'), { maxLength: 5 }), fc.dictionary(text.filter(key => key !== '__proto__'), tie('value'), { maxKeys: 5, noNullPrototype: true }))
+})).value
+
+class User { name = 'x' }
+
+describe('messagePack()', () => {
+  it('writes plain data as msgpackr does, to the byte, and gives it back as it was', () => {
+    fc.assert(fc.property(plain, value => {
+      const encoded = codec.encode(value)
+      // the byte of 48 to 57 alone is a digit in JSON
+      if (!(typeof value === 'number' && value >= 48 && value <= 57)) assert.deepEqual(Buffer.from(encoded), Buffer.from(bare.pack(value)))
+      assert.deepEqual(codec.decode(encoded), value)
+      assert.deepEqual(bare.unpack(Buffer.from(encoded)), value)
+    }), { numRuns: 1_000 })
+  })
+
+  const circular: { list: unknown[], self?: unknown } = { list: [1] }
+  circular.self = circular
+  circular.list.push(circular.list, new Map([['up', circular]]))
+  const kept: Array<[string, unknown]> = [
+    ['a Map, with any keys', new Map<unknown, unknown>([['a', 1], [{ b: 2 }, new Map([[NaN, [undefined]]])], [[1], -0]])],
+    ['a Set of what else is kept', new Set([1, 'a\ud800', [new Map()], new Date(5)])],
+    ['Dates', [new Date(-1), new Date(8.64e15), new Date(1e12 + 1)]],
+    ['regular expressions', [/a+/gi, /\//]],
+    ['lone surrogates, in texts and names', { s: 'a\ud800', 'a\udc00': ['\udfff'] }],
+    ['an array with holes', { list: [, 1, , undefined, ,] }], // eslint-disable-line no-sparse-arrays
+    ['an array with billions of holes', Object.assign([], { 4_000_000_000: 'x' })],
+    ['an array with properties of its own', { found: /(?<letter>b)/.exec('abc') }],
+    ['an array with as many properties as holes', Object.assign(new Array(2), { 1: 'a', name: 'b' })],
+    ['-0', { a: -0, b: [-0, 0], c: { d: -0 } }],
+    ['a property named __proto__', JSON.parse('{"__proto__": {"a": 1}, "constructor": 2, "toJSON": 3, "hasOwnProperty": 4}')],
+    ['circular references', circular],
+    ['boxed primitives', [Object('x'), Object(1), Object(true), Object(1n)]],
+    ['typed arrays, views and buffers', [Uint16Array.of(1, 500), new ArrayBuffer(3), new DataView(new ArrayBuffer(2)), BigInt64Array.of(-5n), new Uint8ClampedArray([300])]],
+    ['what has no prototype', Object.assign(Object.create(null) as object, { a: 1 })]
+  ]
+  for (const [what, value] of kept) it(`keeps ${what}`, () => { assert.deepEqual(again(value), structuredClone(value)) })
+
+  it('keeps all that structuredClone keeps', () => {
+    const anything = fc.anything({ withBigInt: true, withBoxedValues: true, withDate: true, withMap: true, withSet: true, withTypedArray: true, withSparseArray: true, withUnicodeString: true, key: fc.oneof(fc.string(), fc.constantFrom('__proto__', 'constructor', 'toJSON')) })
+    // an invalid Date equals no other one
+    const shown = (value: unknown): unknown => inspect(value, { depth: null, maxStringLength: null })
+    fc.assert(fc.property(anything, value => { expect(shown(again(value))).to.equal(shown(structuredClone(value))) }), { numRuns: 2_000 })
+  })
+
+  it('keeps Buffers, URLs and their queries, which structuredClone does not', () => {
+    const value = { image: Buffer.from('PNG'), link: new URL('https://a.example/b?c=d#e'), query: new URLSearchParams('a=1&a=2') }
+    assert.deepEqual(again(value), value)
+  })
+
+  it('keeps the meaning of a long regular expression that begins with a byte order mark', () => {
+    const text = 'k'.repeat(70)
+    const pattern = messagePack<RegExp>().decode(messagePack().encode(new RegExp(`\ufeff${text}`)))
+    expect([pattern.test(`\ufeff${text}`), pattern.test(text)]).to.deep.equal([true, false])
+  })
+
+  it('keeps a mark of byte order at the beginning of a long text, as spreadsheets want it', () => {
+    const text = `\ufeff${'name;price\n'.repeat(20)}`
+    expect([codec.decode(codec.encode(text)), codec.decode(codec.encode({ text }))]).to.deep.equal([text, { text }])
+  })
+
+  it('refuses objects that link to each other in more ways than could be written, and writes one that many link to', () => {
+    const users = Array.from({ length: 60 }, (_, id) => ({ id, friends: [] as unknown[] }))
+    for (const { id, friends } of users) friends.push(users[(id + 1) % 60], users[(id + 2) % 60])
+    expect(() => codec.encode(users)).to.throw(TypeError, 'link to each other in too many ways')
+    const country = { code: 'PT' }
+    const cities = Array.from({ length: 1_000 }, () => ({ country, at: new URL('http://localhost/') }))
+    expect(codec.decode(codec.encode(cities))).to.deep.equal(cities)
+  })
+
+  it('keeps errors: class, message, stack, cause and their own data, and nothing of a request that failed', () => {
+    const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', request: { socket: new EventEmitter() } })
+    const error = Object.assign(new RangeError('too far', { cause }), { status: 404, details: [{ field: 'a' }], retry () {} })
+    const back = (again([error]) as Error[])[0] as RangeError & { status: number, details: unknown }
+    expect(back).to.be.instanceOf(RangeError).and.include({ name: 'RangeError', message: 'too far', stack: error.stack, status: 404 })
+    assert.deepEqual([back.details, Object.keys(back)], [[{ field: 'a' }], ['status', 'details']])
+    expect(back.cause).to.be.instanceOf(Error).and.include({ message: 'refused', code: 'ECONNREFUSED' }).and.not.have.property('request')
+    class NotFoundError extends Error { override name = 'NotFoundError' }
+    expect(again(new NotFoundError('x'))).to.be.instanceOf(Error).and.include({ name: 'NotFoundError' })
+    assert.deepEqual((again(new AggregateError([new Error('a')], 'b')) as AggregateError).errors.map(String), ['Error: a'])
+  })
+
+  it('takes data of another realm for what it is', () => {
+    const code = '({ a: [1, { b: new Date(5) }], set: new Set([1]), map: new Map([[1, [2]]]), re: /a/g, u: new Uint8Array([1]), e: new RangeError("x"), buffer: new ArrayBuffer(1) })'
+    const [{ e, ...data }, { e: here, ...expected }] = [again(runInNewContext(code)), (0, eval)(code)] as [{ e: Error }, { e: Error }] // eslint-disable-line no-eval
+    assert.deepEqual(data, expected)
+    expect(e).to.be.instanceOf(RangeError).and.include({ message: here.message })
+  })
+
+  it('makes of an instance what its toJSON says, else a plain object with its data; also inside of what else is kept', () => {
+    class ObjectId { hex = '65a1'; toJSON (): string { return this.hex } }
+    class Row { id = 1; at = new Date(5); owner = new User(); greet = (): string => 'hello'; hooks = [() => 1] }
+    class Tags extends Map<string, unknown> {}
+    class Rows extends Array<unknown> {}
+    assert.deepEqual(again({ _id: new ObjectId(), rows: Rows.of(new Row()), tags: new Tags([['a', new User()]]) }), {
+      _id: '65a1', rows: [{ id: 1, at: new Date(5), owner: { name: 'x' }, hooks: [null] }], tags: new Map([['a', { name: 'x' }]])
+    })
+    assert.deepEqual(again({ toJSON: () => [1] }), [1])
+  })
+
+  let deep: unknown = 1
+  for (let i = 0; i < 600; i++) deep = [deep]
+  const refused: Array<[string, unknown, RegExp]> = [
+    ['a function', () => 1, /^the value is a function, .*codec/],
+    ['a function inside', { user: { list: [1, { save () {} }] } }, /^the value\.user\.list\[1\]\.save is a function/],
+    ['a symbol', { a: Symbol('s') }, /^the value\.a is a symbol/],
+    ['a function in a Map', new Map([['a', new Set([() => 1])]]), /^the value\[1\]\[0\] is a function/],
+    ['a promise', { posts: Promise.resolve(1) }, /^the value\.posts is an instance of Promise, .* await it/],
+    ['something at work', { db: new EventEmitter() }, /^the value\.db is an instance of EventEmitter, .*plain data/],
+    ['something at work in an instance', Object.assign(new User(), { db: new EventEmitter() }), /^the value\.db is an instance of EventEmitter/],
+    ['a response', new Response('x'), /^the value is an instance of Response, .*await value\.json\(\)/],
+    ['what can be read once', [[1].values()], /\[\.\.\.value\]/],
+    ['a WeakMap', new WeakMap(), /instance of WeakMap/],
+    ['what only methods give', new Headers({ a: 'b' }), /instance of Headers, whose data only its methods give/],
+    ['deep nesting', deep, /nested deeper than 500 levels/]
+  ]
+  for (const [what, value, message] of refused) {
+    it(`refuses ${what}, and says where it is and what to do`, () => {
+      const err = thrownBy(() => codec.encode(value))
+      expect(err).to.be.instanceOf(TypeError)
+      expect((err as TypeError).message).to.match(message)
+      expect((err as TypeError).message.length).to.be.lessThan(300)
+    })
+  }
+
+  it('gives objects of any number of properties back', () => {
+    for (const count of [0, 15, 16, 65_535, 65_536]) {
+      const value = Object.fromEntries(Array.from({ length: count }, (_, i) => [`name ${i}`, i]))
+      expect(JSON.stringify(again(value)) === JSON.stringify(value)).to.equal(true)
+    }
+  })
+
+  it('encodes a value the same whatever was encoded before, and does not change what it has encoded', () => {
+    const value = { a: 1, b: [{ a: 2, b: 3 }, { a: 4, b: 5 }] }
+    const first = codec.encode(value)
+    const hex = Buffer.from(first).toString('hex')
+    for (let i = 0; i < 1_000; i++) codec.encode({ a: 'x'.repeat(i), b: i })
+    expect([first, codec.encode(value), messagePack().encode(value)].map(bytes => Buffer.from(bytes).toString('hex'))).to.deep.equal([hex, hex, hex])
+  })
+
+  it('gives back bytes that do not keep, or follow, the buffer they came in', () => {
+    for (const value of [Uint8Array.of(1, 2, 3), Buffer.from([1, 2, 3])]) {
+      const encoded = Uint8Array.from(codec.encode({ value }))
+      const decoded = codec.decode(encoded) as { value: Uint8Array }
+      encoded.fill(0)
+      expect([...decoded.value]).to.deep.equal([1, 2, 3])
+      // a small Buffer may lie in Node's own pool, which it shares with others that come and go
+      expect(decoded.value.buffer.byteLength).to.be.at.most(8_192)
+    }
+  })
+
+  it('changes no decoded value when it decodes the next one', () => {
+    const bytes = Uint8Array.of(1, 2, 3, 4)
+    const value = [bytes, Buffer.from(bytes), new Uint16Array(bytes), bytes.slice().buffer, new DataView(bytes.slice().buffer), 'long enough to be read natively '.repeat(4)]
+    const first = again(value)
+    again('x'.repeat(500))
+    assert.deepStrictEqual(first, value)
+  })
+
+  it('refuses a value that is cut short, whatever it has decoded before', () => {
+    const whole = codec.encode({ name: 'x'.repeat(100), tags: ['a', 'b'], score: 0.5, bytes: Buffer.alloc(20, 7) })
+    for (let length = 0; length < whole.length; length++) {
+      codec.decode(whole)
+      expect(() => codec.decode(whole.subarray(0, length)), `${length} of ${whole.length} bytes`).to.throw(Error)
+    }
+  })
+
+  it('shows nothing of an earlier value to one that points beyond its end', () => {
+    // a list of two with msgpackr's bundled strings: those of the first lie beyond the end, and those of the second hide that from msgpackr
+    const pointing = Buffer.from('92' + 'd6620000001fc105' + 'd66200000005c0a0a0', 'hex')
+    codec.decode(Buffer.concat([Buffer.from('c440', 'hex'), Buffer.alloc(32), Buffer.from('\xa0\xa5first', 'latin1'), Buffer.alloc(25)]))
+    let found: unknown
+    const err = thrownBy(() => { found = codec.decode(pointing) })
+    expect(inspect([found, err])).to.not.include('first')
+  })
+
+  it('keeps nothing large after it has encoded something large, and gives out what is the whole of its buffer', () => {
+    for (const length of [10, 100_000, 5_000_000, 10]) {
+      const encoded = codec.encode('x'.repeat(length))
+      expect(encoded.buffer.byteLength).to.equal(encoded.byteLength)
+      expect(codec.decode(encoded)).to.have.length(length)
+    }
+  })
+
+  it('encodes while it encodes: a property that is computed may do so', () => {
+    const value = { get a () { return codec.encode({ b: 'x'.repeat(10_000) }).length }, c: 'c' }
+    expect(again(value)).to.deep.equal({ a: codec.encode({ b: 'x'.repeat(10_000) }).length, c: 'c' })
+  })
+
+  it('does not follow references, which could make a value without end of a few bytes', () => {
+    const withReferences = new Packr({ useRecords: false, moreTypes: true, structuredClone: true })
+    const endless: unknown[] = []
+    endless.push(endless)
+    let wide: unknown = [1]
+    for (let i = 0; i < 50; i++) wide = [wide, wide]
+    for (const value of [endless, wide]) expect(() => codec.decode(withReferences.pack(value))).to.throw(Error)
+  })
+
+  it('refuses what holds more than data: errors of MessagePack, their constructors, and kinds that there are not', () => {
+    const text = (word: string): number[] => [0xa0 + word.length, ...Buffer.from(word)]
+    const error = (name: string): number[] => [0xd4, 0x65, 0, 0x93, ...text(name), ...text('x'), 0xc0]
+    const kind = (name: string, ...rest: number[]): number[] => [0x92 + rest.length, 0xc1, ...text(name), ...rest]
+    for (const foreign of [error('Error'), error('Other'), error('constructor'), error('valueOf'), [0xc1], kind('other'), kind('around', 9), kind('text', 1), kind('url', 1), kind('object', 1, 1), kind('list', 0xa0), kind('view', 1, 1)]) {
+      for (const around of [[], [0x91], [0x81, ...text('a')], [0xd4, 0x73, 0, 0x91]]) {
+        expect(() => codec.decode(Buffer.from([...around, ...foreign])), Buffer.from([...around, ...foreign]).toString('hex')).to.throw(TypeError)
+      }
+    }
+  })
+
+  it('throws at bytes that are none of its, or returns something: it never crashes', () => {
+    const hostile = [
+      // a part that is said to be the one around it at the place '__proto__'
+      Buffer.from('93c1a661726f756e64a95f5f70726f746f5f5f', 'hex'),
+      Buffer.alloc(200_000, 0x91), Buffer.alloc(200_000, 0x81), Buffer.from('dd01ffffff'.repeat(1_000), 'hex'), Buffer.from('ddffffffff', 'hex'),
+      // lengths of 4 GB and 2^32 items: array, map, string, bytes, extension
+      Buffer.from('dfffffffff', 'hex'), Buffer.from('dbffffffff', 'hex'), Buffer.from('c6ffffffff', 'hex'), Buffer.from('c9ffffffff01', 'hex'), Buffer.alloc(0)
+    ]
+    const before = process.memoryUsage().rss
+    for (const bytes of hostile) expect(() => codec.decode(bytes), bytes.subarray(0, 8).toString('hex')).to.throw(Error)
+    // [0xc1, 'list', 30,000,000], a hundred times
+    for (let i = 0; i < 100; i++) expect(codec.decode(Buffer.from('93c1a46c697374ce01c9c380', 'hex'))).to.have.length(30_000_000)
+    expect(process.memoryUsage().rss - before).to.be.lessThan(300 * 1024 * 1024)
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
+      const err = thrownBy(() => codec.decode(bytes))
+      if (err !== undefined) expect(err).to.be.instanceOf(Error)
+    }), { numRuns: 5_000 })
+    expect(again('still works')).to.equal('still works')
+    expect(Object.prototype).to.not.have.property('polluted')
+  })
+})

@@ -1,0 +1,23 @@
+import { expect } from 'chai'
+import { spawnSync } from 'node:child_process'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { diskStorage } from '../../../../src/transfer/folder/disk.js'
+
+describe('the mark of a process on disk', () => {
+  let folder: string
+  beforeEach(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-disk-')) })
+  afterEach(() => rm(folder, { recursive: true }))
+
+  it('is orphaned only where the process is seen to have ended', async () => {
+    const storage = diskStorage(folder)
+    await storage.mark('running')
+    const ended = (await readFile(join(folder, 'running'), 'utf8')).replace(String(process.pid), String(spawnSync(process.execPath, ['--version']).pid))
+    const marks = { ended, 'in another container': ended.replace(' of ', ' of other'), 'cut off': ended.slice(0, -2), empty: '' }
+    for (const [name, text] of Object.entries(marks)) await writeFile(join(folder, name), text)
+    const orphaned: string[] = []
+    for (const name of ['running', 'absent', ...Object.keys(marks)]) if (await storage.isOrphaned(name)) orphaned.push(name)
+    expect(orphaned).to.deep.equal(['ended'])
+  })
+})
