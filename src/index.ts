@@ -32,8 +32,21 @@ export { pull } from './cluster/discovery/pull.js'
 export { bytes, json } from './store/codec/built-in.js'
 export { messagePack } from './store/codec/message-pack.js'
 export {
-  CodecError, ConnectionLostError, DuplicateGroupError, GroupNotFoundError, HandshakeRefusedError, InvalidationIncompleteError, ListenError, LoadCircleError, LoadError, NameTakenError, OverloadedError,
-  OwnerUnreachableError, PeerUnreachableError, ProtocolViolationError, ValueTooLargeError
+  CodecError,
+  ConnectionLostError,
+  DuplicateGroupError,
+  GroupNotFoundError,
+  HandshakeRefusedError,
+  InvalidationIncompleteError,
+  ListenError,
+  LoadCircleError,
+  LoadError,
+  NameTakenError,
+  OverloadedError,
+  OwnerUnreachableError,
+  PeerUnreachableError,
+  ProtocolViolationError,
+  ValueTooLargeError
 } from './api/errors.js'
 export type { Clock, Timer } from './util/clock.js'
 export type { BootstrapInit } from './cluster/discovery/bootstrap.js'
@@ -42,10 +55,49 @@ export type { HostInit, MdnsInit } from './cluster/discovery/mdns.js'
 export type { NameResolver } from './cluster/discovery/dns.js'
 export type { PullFunction, PullInit } from './cluster/discovery/pull.js'
 export type { KeyErrorInit } from './api/errors.js'
-export type { Codec, Claim, GetOptions, GetOrSetOptions, Group, GroupOptions, GroupStats, HotOptions, LoadContext, OptionsWithAbsent, Many, ManyContext, Located, SetOptions, StaleFor, SignalOptions, Member, MemberState } from './api/types/group.js'
+export type {
+  Codec,
+  Claim,
+  GetOptions,
+  GetOrSetOptions,
+  Group,
+  GroupOptions,
+  GroupStats,
+  HotOptions,
+  LoadContext,
+  OptionsWithAbsent,
+  Many,
+  ManyContext,
+  Located,
+  SetOptions,
+  StaleFor,
+  SignalOptions,
+  Member,
+  MemberState
+} from './api/types/group.js'
 export type { Duration, ManyKey, Size } from './api/types/group.js'
 export type { MemoizeOptions, Memoized } from './api/types/memoize.js'
-export type { Discovery, DiscoveryContext, DiscoverySource, Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheLog, GroupcacheOptions, GroupcacheStats, MembershipInit, RpcInit, Secret, StandaloneGroupcache, HandOverInit, HandOverProgress, OldValues, Timing, TimingPreset } from './api/types/groupcache.js'
+export type {
+  Discovery,
+  DiscoveryContext,
+  DiscoverySource,
+  Groupcache,
+  GroupcacheComponents,
+  GroupcacheEvents,
+  GroupcacheInit,
+  GroupcacheLog,
+  GroupcacheOptions,
+  GroupcacheStats,
+  MembershipInit,
+  RpcInit,
+  Secret,
+  StandaloneGroupcache,
+  HandOverInit,
+  HandOverProgress,
+  OldValues,
+  Timing,
+  TimingPreset
+} from './api/types/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
 // This function imports libp2p lazily, so a process that starts no node does not load it.

@@ -1,5 +1,6 @@
 // Every error of this library's own. Flat classes, told apart by `name`; the cause is kept and the data are fields.
-// Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError, AbortError.
+// Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
+// AbortError.
 
 import type { PeerId } from '@libp2p/interface'
 
@@ -18,8 +19,13 @@ function causeOf (init: { cause?: unknown }): ErrorOptions | undefined {
 /** The message of a thrown value of any type: loaders may throw anything. */
 export function messageOf (thrown: unknown): string {
   try {
-    // `message` may be of any type, and reading it may throw. An error of another realm, or a plain object, fails `instanceof Error`
-    return String(thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string' ? (thrown as Error).message : thrown)
+    // `message` may be of any type, and reading it may throw. An error of another realm, or a plain object, fails
+    // `instanceof Error`
+    return String(
+      thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string'
+        ? (thrown as Error).message
+        : thrown
+    )
   } catch {
     return 'something was thrown that has no text'
   }
@@ -27,7 +33,9 @@ export function messageOf (thrown: unknown): string {
 
 /** How a wrong value is shown in a message: its type, and its text where that is short. */
 export function show (value: unknown): string {
-  if (typeof value === 'string') return value.length > 60 ? `a string of ${value.length} characters` : JSON.stringify(value)
+  if (typeof value === 'string') {
+    return value.length > 60 ? `a string of ${value.length} characters` : JSON.stringify(value)
+  }
   if (typeof value === 'bigint') return `${value}n`
   if (value === null || ['number', 'boolean', 'undefined'].includes(typeof value)) return String(value)
   if (Array.isArray(value)) return `an array of ${value.length}`
@@ -56,17 +64,30 @@ export interface HttpFields {
   readonly output?: object
 }
 
-/** Reads the HttpFields of a thrown value, inherited ones included (http-errors has those). Sets both `status` and `statusCode` if either is there: frameworks differ in which they read. */
+/**
+ * Reads the HttpFields of a thrown value, inherited ones included (http-errors has those). Sets both `status` and
+ * `statusCode` if either is there: frameworks differ in which they read.
+ */
 function httpFieldsOf (thrown: unknown): HttpFields {
   if (typeof thrown !== 'object' || thrown === null) return {}
   const fields: { -readonly [Name in keyof HttpFields]: HttpFields[Name] } = {}
   try {
     const { status, statusCode = status, expose, headers } = thrown as Record<string, unknown>
-    if (typeof statusCode === 'number') Object.assign(fields, { status: typeof status === 'number' ? status : statusCode, statusCode })
+    if (typeof statusCode === 'number') {
+      Object.assign(fields, { status: typeof status === 'number' ? status : statusCode, statusCode })
+    }
     if (typeof expose === 'boolean') fields.expose = expose
     if (typeof headers === 'object' && headers !== null) fields.headers = headers
-    const { isBoom, output } = thrown as { isBoom?: unknown, output?: { statusCode?: unknown, headers?: object } }
-    if (isBoom === true && typeof output?.statusCode === 'number') Object.assign(fields, { status: output.statusCode, statusCode: output.statusCode, headers: output.headers, isBoom, output })
+    const { isBoom, output } = thrown as { isBoom?: unknown; output?: { statusCode?: unknown; headers?: object } }
+    if (isBoom === true && typeof output?.statusCode === 'number') {
+      Object.assign(fields, {
+        status: output.statusCode,
+        statusCode: output.statusCode,
+        headers: output.headers,
+        isBoom,
+        output
+      })
+    }
   } catch {
     // a getter may throw anything
   }
@@ -74,8 +95,8 @@ function httpFieldsOf (thrown: unknown): HttpFields {
 }
 
 /**
- * The loader of a group threw, rejected, or took longer than `loadTimeout`; `cause` is what it threw. This error copies the HTTP fields of `cause`, so a
- * 404 from a loader stays a 404, with its own message.
+ * The loader of a group threw, rejected, or took longer than `loadTimeout`; `cause` is what it threw. This error copies
+ * the HTTP fields of `cause`, so a 404 from a loader stays a 404, with its own message.
  */
 export class LoadError extends Error {
   override name = 'LoadError'
@@ -97,7 +118,12 @@ export class LoadError extends Error {
   constructor (init: KeyErrorInit & { reason?: string }) {
     const where = init.peerId === undefined ? '' : ` at ${init.peerId.toString()}`
     const http = httpFieldsOf(init.cause)
-    super(isClientError(http) ? messageOf(init.cause) : `loading ${show(init.key)} of group ${show(init.group)} failed${where}: ${init.reason ?? messageOf(init.cause)}`, causeOf(init))
+    super(
+      isClientError(http)
+        ? messageOf(init.cause)
+        : `loading ${show(init.key)} of group ${show(init.group)} failed${where}: ${init.reason ?? messageOf(init.cause)}`,
+      causeOf(init)
+    )
     this.group = init.group
     this.key = init.key
     this.peerId = init.peerId
@@ -117,13 +143,18 @@ export class LoadCircleError extends Error {
   /** The keys, by group, in the order in which they wait; the first one is the last one as well. */
   readonly circle: ReadonlyArray<{ readonly group: string, readonly key: string }>
 
-  constructor (circle: ReadonlyArray<{ readonly group: string, readonly key: string }>) {
-    super(`loaders wait for each other in a circle: ${circle.map(({ group, key }) => `${show(key)} of ${show(group)}`).join(' → ')}`)
+  constructor (circle: ReadonlyArray<{ readonly group: string; readonly key: string }>) {
+    super(
+      `loaders wait for each other in a circle: ${circle.map(({ group, key }) => `${show(key)} of ${show(group)}`).join(' → ')}`
+    )
     this.circle = circle.map(({ group, key }) => ({ group, key }))
   }
 }
 
-/** Whether a load failed because loaders wait for each other in a circle. A load elsewhere would run into the same circle. */
+/**
+ * Whether a load failed because loaders wait for each other in a circle. A load elsewhere would run into the same
+ * circle.
+ */
 export function isCircular (err: unknown): boolean {
   let cause = err
   for (let depth = 0; depth < MAX_CAUSES && typeof cause === 'object' && cause !== null; depth++) {
@@ -143,7 +174,10 @@ export class CodecError extends Error {
   readonly peerId: PeerId | undefined
 
   constructor (init: KeyErrorInit & { action: 'encode' | 'decode' }) {
-    super(`cannot ${init.action} the value of ${show(init.key)} of group ${show(init.group)}: ${messageOf(init.cause)}`, causeOf(init))
+    super(
+      `cannot ${init.action} the value of ${show(init.key)} of group ${show(init.group)}: ${messageOf(init.cause)}`,
+      causeOf(init)
+    )
     this.group = init.group
     this.key = init.key
     this.peerId = init.peerId
@@ -161,8 +195,10 @@ export class ValueTooLargeError extends Error {
   /** The group's `maxValueBytes` where it was loaded. */
   readonly limit: number
 
-  constructor (init: KeyErrorInit & { bytes: number, limit: number }) {
-    super(`the value of ${show(init.key)} of group ${show(init.group)} has ${init.bytes} bytes, the limit is ${init.limit}`)
+  constructor (init: KeyErrorInit & { bytes: number; limit: number }) {
+    super(
+      `the value of ${show(init.key)} of group ${show(init.group)} has ${init.bytes} bytes, the limit is ${init.limit}`
+    )
     this.group = init.group
     this.key = init.key
     this.peerId = init.peerId
@@ -179,7 +215,10 @@ export function isLoadFailure (err: unknown): err is Error {
 /** The 4xx codes that say nothing about the key: the same request may succeed later, or elsewhere. */
 const PASSING = [408, 425, 429]
 
-/** Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member would get the same answer. */
+/**
+ * Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member
+ * would get the same answer.
+ */
 export function isAnswer (err: unknown): boolean {
   return err instanceof LoadError && isClientError(err) && !PASSING.includes(err.statusCode as number)
 }
@@ -203,7 +242,9 @@ export class DuplicateGroupError extends Error {
   readonly group: string
 
   constructor (group: string) {
-    super(`group ${show(group)} exists already on this node: ask for it by its name alone, without options, or give it others by \`replace: true\``)
+    super(
+      `group ${show(group)} exists already on this node: ask for it by its name alone, without options, or give it others by \`replace: true\``
+    )
     this.group = group
   }
 }
@@ -217,7 +258,10 @@ export class OwnerUnreachableError extends Error {
   readonly peerId: PeerId
 
   constructor (init: KeyErrorInit & { peerId: PeerId }) {
-    super(`the owner of ${show(init.key)} of group ${show(init.group)}, ${init.peerId.toString()}, could not be reached: ${messageOf(init.cause)}`, causeOf(init))
+    super(
+      `the owner of ${show(init.key)} of group ${show(init.group)}, ${init.peerId.toString()}, could not be reached: ${messageOf(init.cause)}`,
+      causeOf(init)
+    )
     this.group = init.group
     this.key = init.key
     this.peerId = init.peerId
@@ -234,8 +278,11 @@ export class InvalidationIncompleteError extends Error {
   /** The members that were not reached. Empty if this process has weight 0 and knows no member that keeps values. */
   readonly members: readonly PeerId[]
 
-  constructor (init: { group: string, members: readonly PeerId[], cause?: unknown }) {
-    super(`a removal in group ${show(init.group)} did not reach ${init.members.join(', ') || 'any store'}: ${messageOf(init.cause)}`, causeOf(init))
+  constructor (init: { group: string; members: readonly PeerId[]; cause?: unknown }) {
+    super(
+      `a removal in group ${show(init.group)} did not reach ${init.members.join(', ') || 'any store'}: ${messageOf(init.cause)}`,
+      causeOf(init)
+    )
     this.group = init.group
     this.members = init.members
   }
@@ -269,14 +316,20 @@ export class HandshakeRefusedError extends Error {
   }
 }
 
-/** This node cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not started. */
+/**
+ * This node cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not
+ * started.
+ */
 export class ListenError extends Error {
   override name = 'ListenError'
   /** The addresses that failed, each with its reason. */
   readonly reasons: ReadonlyArray<{ address: string, reason: string }>
 
-  constructor (reasons: ReadonlyArray<{ address: string, reason: string }>, cause: Error) {
-    super(`cannot listen at ${reasons.length === 0 ? `any address: ${cause.message}` : reasons.map(({ address, reason }) => `${address}: ${reason}`).join('; ')}`, { cause })
+  constructor (reasons: ReadonlyArray<{ address: string; reason: string }>, cause: Error) {
+    super(
+      `cannot listen at ${reasons.length === 0 ? `any address: ${cause.message}` : reasons.map(({ address, reason }) => `${address}: ${reason}`).join('; ')}`,
+      { cause }
+    )
     this.reasons = reasons
   }
 }
@@ -304,8 +357,10 @@ export class NameTakenError extends Error {
   /** The member that has it. */
   readonly peerId: PeerId
 
-  constructor ({ name, peerId }: { name: string, peerId: PeerId }) {
-    super(`the name ${show(name)} is taken by ${peerId.toString()}, which is older and answers: give each process a \`name\` of its own. This one owns no keys.`)
+  constructor ({ name, peerId }: { name: string; peerId: PeerId }) {
+    super(
+      `the name ${show(name)} is taken by ${peerId.toString()}, which is older and answers: give each process a \`name\` of its own. This one owns no keys.`
+    )
     this.taken = name
     this.peerId = peerId
   }

@@ -5,7 +5,18 @@ import { inspect } from 'node:util'
 import { GroupNotFoundError, show } from './errors.js'
 import { Cancellation, abortReason, onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { GET, GET_MANY, REMOVE, traced } from '../observability/tracing.js'
-import { durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption, tagOption, tagsOption } from './validation.js'
+import {
+  durationOption,
+  functionOption,
+  lifetime,
+  lifetimeOption,
+  oneOf,
+  optionsObject,
+  refuse,
+  signalOption,
+  tagOption,
+  tagsOption
+} from './validation.js'
 import { Entry } from '../store/entry.js'
 import { nextRound, untilNextRound, within } from '../util/clock.js'
 import { HOW_OLD, KEYS } from '../rpc/wire/messages.js'
@@ -15,7 +26,18 @@ import { checkKey } from '../read/cache-group.js'
 import { jittered } from '../read/local-loader.js'
 import { loadAt } from '../read/other-loaders.js'
 import type { Clock } from '../util/clock.js'
-import type { Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, SetOptions, SignalOptions, Member } from './types/group.js'
+import type {
+  Claim,
+  GetOptions,
+  GetOrSetOptions,
+  Group,
+  GroupStats,
+  LoadContext,
+  Located,
+  SetOptions,
+  SignalOptions,
+  Member
+} from './types/group.js'
 import type { Age, KeysPage } from '../rpc/wire/messages.js'
 import type { Held } from '../read/claims.js'
 import type { Flight, WaitOptions } from '../read/flights.js'
@@ -30,9 +52,15 @@ const AGE_PATIENCE = 1_000
 /** One `setMany` runs at most this many sets at a time. */
 const MAX_SETS = 1_000
 
-/** Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long batch, or many in a row, would block this process, and other members would take it for dead. */
+/**
+ * Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long
+ * batch, or many in a row, would block this process, and other members would take it for dead.
+ */
 const LONG_ROUND = 20
-/** To time a round costs another one. So timing begins at most once in this many milliseconds, and may begin that late in a round. */
+/**
+ * To time a round costs another one. So timing begins at most once in this many milliseconds, and may begin that late
+ * in a round.
+ */
 const TIMED_EVERY = 5
 
 /** Times the current round of the event loop. */
@@ -95,7 +123,9 @@ export class GroupHandle<V> implements Group<V> {
       const group = this.#group
       const now = group.begin()
       const entry = group.inMemory(key, now)
-      return entry === undefined ? this.#whenLanded(key, group.flightFor(key, now), wait) : Promise.resolve(entry.plain ?? group.decode(key, entry))
+      return entry === undefined
+        ? this.#whenLanded(key, group.flightFor(key, now), wait)
+        : Promise.resolve(entry.plain ?? group.decode(key, entry))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -112,7 +142,11 @@ export class GroupHandle<V> implements Group<V> {
     return traced(GET, async () => (await this.#find(key, options, trace)).value, trace)
   }
 
-  async #find (key: string, options: GetOptions | undefined, trace: Pick<GetTrace, 'from'>): Promise<{ value: V, entry: Entry<V> }> {
+  async #find (
+    key: string,
+    options: GetOptions | undefined,
+    trace: Pick<GetTrace, 'from'>
+  ): Promise<{ value: V; entry: Entry<V> }> {
     checkKey(key)
     const wait = waitOptions(options)
     const group = this.#group
@@ -146,14 +180,23 @@ export class GroupHandle<V> implements Group<V> {
     const { clock } = this.#init
     const begunAt = clock.now()
     const trace: GetTrace = { group: this.name, key }
-    // ask for the age first. Else: 1. an old value is answered; 2. the owner renews it; 3. the owner reports the age of the new value
+    // ask for the age first. Else: 1. an old value is answered; 2. the owner renews it; 3. the owner reports the age of
+    // the new value
     const before = this.#group.mayAnswerOld ? this.#ageOf(key) : undefined
-    const { value, entry } = await (GET.start.hasSubscribers ? traced(GET, () => this.#find(key, options, trace), trace) : this.#find(key, options, trace))
+    const { value, entry } = await (GET.start.hasSubscribers
+      ? traced(GET, () => this.#find(key, options, trace), trace)
+      : this.#find(key, options, trace))
     const foundAt = clock.now()
     const isFresh = entry.isFresh(foundAt)
     // the value has arrived, so wait only briefly for an owner that hangs
-    const patience = Math.min(AGE_PATIENCE, begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt)
-    const known = await untilAborted(options?.signal, within(clock, Math.max(0, patience), isFresh ? this.#ageOf(key) : Promise.resolve(before), () => undefined))
+    const patience = Math.min(
+      AGE_PATIENCE,
+      begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
+    )
+    const known = await untilAborted(
+      options?.signal,
+      within(clock, Math.max(0, patience), isFresh ? this.#ageOf(key) : Promise.resolve(before), () => undefined)
+    )
     // a value of unknown age counts as old
     const ttl = isFresh ? known?.ttl ?? 0 : 0
     return { value, age: Math.max(known?.age ?? 0, clock.now() - foundAt), ttl: ttl === Infinity ? undefined : ttl }
@@ -171,11 +214,19 @@ export class GroupHandle<V> implements Group<V> {
     return !isLoaded && await this.get(key) !== undefined
   }
 
-  /** Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that has gone gives undefined. */
+  /**
+   * Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that has gone
+   * gives undefined.
+   */
   async #ageOf (key: string): Promise<Age | undefined> {
     const { peers } = this.#init
     const owner = peers.owner(key) ?? peers.self
-    return owner === peers.self ? this.#group.howOld(key) : peers.network.peer(owner).call(HOW_OLD, { group: this.name, key }).catch(() => undefined)
+    return owner === peers.self
+      ? this.#group.howOld(key)
+      : peers.network
+        .peer(owner)
+        .call(HOW_OLD, { group: this.name, key })
+        .catch(() => undefined)
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
@@ -190,7 +241,8 @@ export class GroupHandle<V> implements Group<V> {
       for (let from = 0; ;) {
         // the caller's loop may never wait for anything either, so yield to the event loop between pages
         if (from > 0) await new Promise<void>(nextRound)
-        const page = id === peers.self ? this.#group.memory.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
+        const page =
+          id === peers.self ? this.#group.memory.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
         for (const key of page.keys) {
           if (peers.owner(key) === id) yield key
           else strays.add(key)
@@ -214,7 +266,11 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
-  async getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V> {
+  async getOrSet (
+    key: string,
+    load: (context: LoadContext<V>) => V | Promise<V>,
+    options?: GetOrSetOptions
+  ): Promise<V> {
     checkKey(key)
     functionOption('load', load)
     const wait = waitOptions(options, ['ttl', 'tags'])
@@ -223,7 +279,10 @@ export class GroupHandle<V> implements Group<V> {
     const entry = group.inMemory(key, now)
     if (entry?.isFresh(now) === true) return group.decode(key, entry)
     this.#init.onMake?.()
-    const said = { ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl), tags: tagsOption('tags', options?.tags, Infinity) }
+    const said = {
+      ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl),
+      tags: tagsOption('tags', options?.tags, Infinity)
+    }
     if (entry !== undefined) {
       group.renew(key, load, said)
       return group.decode(key, entry)
@@ -279,7 +338,12 @@ export class GroupHandle<V> implements Group<V> {
 
   /** Waits for `work` until this caller's timeout or signal. The work goes on for other callers. */
   #patiently<T> (work: Promise<T>, { signal, timeout }: WaitOptions = {}): Promise<T> {
-    const inTime = timeout === undefined ? work : within(this.#init.clock, timeout, work, () => { throw new TimeoutError(`no value within ${timeout} ms`) })
+    const inTime =
+      timeout === undefined
+        ? work
+        : within(this.#init.clock, timeout, work, () => {
+          throw new TimeoutError(`no value within ${timeout} ms`)
+        })
     return untilAborted(signal, inTime)
   }
 
@@ -290,14 +354,24 @@ export class GroupHandle<V> implements Group<V> {
     group.checkOpen()
     const caller = new Cancellation()
     try {
-      return await this.#patiently(loadAt(member.peerId.toString(), key, caller, { name: this.name, peers, decode: entry => group.decode(key, entry) }), { timeout })
+      return await this.#patiently(
+        loadAt(member.peerId.toString(), key, caller, {
+          name: this.name,
+          peers,
+          decode: entry => group.decode(key, entry)
+        }),
+        { timeout }
+      )
     } catch (err) {
       caller.abort(err as Error)
       throw err
     }
   }
 
-  /** Not part of the API. This number changes when the process may have missed a removal, because it was frozen, given up, or cut off from a member. */
+  /**
+   * Not part of the API. This number changes when the process may have missed a removal, because it was frozen, given
+   * up, or cut off from a member.
+   */
   get lapses (): number {
     const { peers, clock } = this.#init
     if (peers.isOpen && clock.now() >= peers.standing.until) void peers.regain()
@@ -315,8 +389,15 @@ export class GroupHandle<V> implements Group<V> {
     const { signal, timeout } = waitOptions(options) ?? {}
     const { clock } = this.#init
     const batch = new Batch(this.#group, [...keys], endsAtFailure)
-    const listenNoMore = onAbortOf(signal, () => { batch.abort(abortReason(signal)) })
-    const timer = timeout === undefined ? undefined : clock.setTimeout(() => { batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`)) }, timeout)
+    const listenNoMore = onAbortOf(signal, () => {
+      batch.abort(abortReason(signal))
+    })
+    const timer =
+      timeout === undefined
+        ? undefined
+        : clock.setTimeout(() => {
+          batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`))
+        }, timeout)
     try {
       batch.begin()
       await batch.settled
@@ -338,13 +419,25 @@ export class GroupHandle<V> implements Group<V> {
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
     this.#init.onMake?.()
-    const replacement = { group: this.name, key, bytes: group.encoder.encode(key, value), ttl, tags, format: group.encoder.format }
+    const replacement = {
+      group: this.name,
+      key,
+      bytes: group.encoder.encode(key, value),
+      ttl,
+      tags,
+      format: group.encoder.format
+    }
     const run = (): Promise<void> => peers.set(replacement, wait, options.signal)
-    await this.#change(() => REMOVE.start.hasSubscribers ? traced(REMOVE, run, { group: this.name, kind: 'set', keys: [key] }) : run())
+    await this.#change(() =>
+      REMOVE.start.hasSubscribers ? traced(REMOVE, run, { group: this.name, kind: 'set', keys: [key] }) : run()
+    )
   }
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
-    if (typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' || typeof entries === 'string') {
+    if (
+      typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' ||
+      typeof entries === 'string'
+    ) {
       refuse('entries', 'pairs of key and value, such as a Map', entries)
     }
     // if a key occurs twice, its last value counts
@@ -367,8 +460,11 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Takes the ttl and tags of a value that is set from the options. */
-  #said (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number, tags: string[] } {
-    return { ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#init.random), tags: tagsOption('tags', tags) }
+  #said (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number; tags: string[] } {
+    return {
+      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#init.random),
+      tags: tagsOption('tags', tags)
+    }
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {

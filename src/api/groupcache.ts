@@ -33,8 +33,22 @@ import { OperatorLog } from '../observability/operator-log.js'
 import { outside } from '../util/outside.js'
 import { settingsOf } from './settings.js'
 import { REMOVE, traced } from '../observability/tracing.js'
-import { booleanOption, nameOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
-import { warnOfNobodyKeeping, warnOfOtherApplication, warnOfOtherLoader, warnOfRefusal, warnOfTakenName } from '../observability/warnings.js'
+import {
+  booleanOption,
+  nameOption,
+  numberOption,
+  objectOption,
+  optionsObject,
+  signalOption,
+  tagOption
+} from './validation.js'
+import {
+  warnOfNobodyKeeping,
+  warnOfOtherApplication,
+  warnOfOtherLoader,
+  warnOfRefusal,
+  warnOfTakenName
+} from '../observability/warnings.js'
 import { folderKeysOf } from '../transport/cluster-security.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/wire/messages.js'
 import { EVERY_GROUP } from '../rpc/wire/removal.js'
@@ -43,7 +57,13 @@ import type { FolderKey } from '../transfer/folder/sealed-file.js'
 import type { GroupSettings } from '../read/settings.js'
 import type { HandOverLimits } from '../transfer/replicator.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
-import type { Groupcache, GroupcacheComponents, GroupcacheEvents, GroupcacheInit, GroupcacheStats } from './types/groupcache.js'
+import type {
+  Groupcache,
+  GroupcacheComponents,
+  GroupcacheEvents,
+  GroupcacheInit,
+  GroupcacheStats
+} from './types/groupcache.js'
 import type { MemoizeOptions, Memoized } from './types/memoize.js'
 import type { OldAnswers } from '../read/source.js'
 import type { WideRemoval } from '../invalidation/removal-memory.js'
@@ -94,14 +114,36 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #terms = new TermsWatch({
     groups: this.#groups,
     // a store copies the settings of its groups from the others, so there is nothing to compare
-    others: () => this.#groups.isOfStore ? [] : this.members.filter(({ self }) => !self).map(({ peerId, displayName }) => ({ id: peerId.toString(), name: displayName })),
+    others: () =>
+      this.#groups.isOfStore
+        ? []
+        : this.members
+          .filter(({ self }) => !self)
+          .map(({ peerId, displayName }) => ({ id: peerId.toString(), name: displayName })),
     termsOf: (member, group) => this.#cluster.view.terms(member, group),
     tagOf: makeTag
   })
 
-  readonly #search: Search = new Search(systemClock, () => { this.#readiness.recheck() }, warnOfRefusal)
-  readonly #readiness = new Readiness(() => this.#cluster.core.names, () => this.members.length, this.#search)
-  readonly #life = new Lifecycle({ listen: () => this.#listen(), join: () => this.#join(), leave: () => this.#leave(), end: () => this.#end() })
+  readonly #search: Search = new Search(
+    systemClock,
+    () => {
+      this.#readiness.recheck()
+    },
+    warnOfRefusal
+  )
+
+  readonly #readiness = new Readiness(
+    () => this.#cluster.core.names,
+    () => this.members.length,
+    this.#search
+  )
+
+  readonly #life = new Lifecycle({
+    listen: () => this.#listen(),
+    join: () => this.#join(),
+    leave: () => this.#leave(),
+    end: () => this.#end()
+  })
 
   /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
   constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean) {
@@ -117,9 +159,20 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#hasSources = settings.discovery.length > 0
     this.#onlyAsks = settings.weight === 0
     // a store does nothing but keep values, so it gets a larger share
-    this.#memory = new NodeMemory(settings.maxBytes ?? (settings.store ? Math.floor(availableMemory() * STORE_SHARE) : undefined), availableMemory())
-    if (settings.store) this.#groups.makeOnDemand(name => { this.#beginTheirs(name) })
-    const log = this.#operatorLog = new OperatorLog({ cluster: settings.cluster, log: settings.log, clock: systemClock })
+    this.#memory = new NodeMemory(
+      settings.maxBytes ?? (settings.store ? Math.floor(availableMemory() * STORE_SHARE) : undefined),
+      availableMemory()
+    )
+    if (settings.store) {
+      this.#groups.makeOnDemand(name => {
+        this.#beginTheirs(name)
+      })
+    }
+    const log = (this.#operatorLog = new OperatorLog({
+      cluster: settings.cluster,
+      log: settings.log,
+      clock: systemClock
+    }))
     this.#figures = new NodeFigures({
       groups: this.#groups,
       memory: this.#memory,
@@ -130,10 +183,23 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const { metrics } = components
     if (metrics !== undefined) {
       const share = (): number => this.#cluster.view.shares().get(this.peerId.toString()) ?? 0
-      this.#metrics = new NodeMetrics({ metrics, cluster: settings.cluster, stats: () => this.stats(), figures: () => this.#figures.groups(), maxBytes: () => this.#memory.maxBytes, members: () => this.members, missing: () => this.#figures.events.missing, share, weight: settings.weight })
-      this.#figures.usage.waits.onWait = (ms, times) => { this.#metrics?.waited(ms, times) }
+      this.#metrics = new NodeMetrics({
+        metrics,
+        cluster: settings.cluster,
+        stats: () => this.stats(),
+        figures: () => this.#figures.groups(),
+        maxBytes: () => this.#memory.maxBytes,
+        members: () => this.members,
+        missing: () => this.#figures.events.missing,
+        share,
+        weight: settings.weight
+      })
+      this.#figures.usage.waits.onWait = (ms, times) => {
+        this.#metrics?.waited(ms, times)
+      }
     }
-    this[serviceDependencies] = settings.membership === 'manual' ? ['@libp2p/identify'] : ['@libp2p/identify', '@libp2p/pubsub']
+    this[serviceDependencies] =
+      settings.membership === 'manual' ? ['@libp2p/identify'] : ['@libp2p/identify', '@libp2p/pubsub']
     const application = settings.isNamed ? undefined : thisApplication()
     this.#cluster = new Cluster({
       components,
@@ -167,7 +233,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#kept?.onMember(id, kind, this.#cluster.isOld(id) ? undefined : member.weight)
         const before = this.#figures.events.note(kind, { ...member, id })
         // a member that is stopping does not log the others, which often stop with it
-        if (!this.#isLeaving) log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
+        if (!this.#isLeaving) {
+          log.member(kind, member, before, this.members.length, this.members.filter(({ weight }) => weight > 0).length)
+        }
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()
       },
@@ -192,7 +260,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
       }
     })
-    if (settings.folder !== undefined) this.#kept = this.#keep(settings.folder, application, folderKeysOf(components.upgrader), log)
+    if (settings.folder !== undefined) {
+      this.#kept = this.#keep(settings.folder, application, folderKeysOf(components.upgrader), log)
+    }
     const { admission } = this.#cluster
     this.#sources = new Sources({
       discovery: settings.discovery,
@@ -216,7 +286,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     })
   }
 
-  #keep (folder: string, application: string | undefined, keys: readonly FolderKey[], { warn }: OperatorLog): KeptValues {
+  #keep (
+    folder: string,
+    application: string | undefined,
+    keys: readonly FolderKey[],
+    { warn }: OperatorLog
+  ): KeptValues {
     // caches that stay apart in the network get separate subfolders
     const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
     return valuesOfMember({
@@ -269,7 +344,19 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   #begin<V> (name: string, settings: GroupSettings<V>): CacheGroup<V> {
     const peers = this.#cluster.core.peersOf(name)
-    const group = new CacheGroup<V>({ cluster: this.cluster, name, settings, peers, clock: systemClock, random: Math.random, log: this.#log, observer: this.#metrics, memory: this.#memory, onOld: this.#tellOf(name), ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: this.#figures.usage }) })
+    const group = new CacheGroup<V>({
+      cluster: this.cluster,
+      name,
+      settings,
+      peers,
+      clock: systemClock,
+      random: Math.random,
+      log: this.#log,
+      observer: this.#metrics,
+      memory: this.#memory,
+      onOld: this.#tellOf(name),
+      ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: this.#figures.usage })
+    })
     group.isOnlyNamed = this.#onlyNamed.has(name)
     this.#groups.set(name, group as CacheGroup<unknown>)
     this.#cluster.begin(name, settings.source)
@@ -293,7 +380,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       const terms = this.#cluster.view.termsElsewhere(name)
       // a store outlives its applications: while none has the group, the last settings stay
       const settings = group === undefined || terms === undefined ? undefined : storeSettings(terms, group.settings)
-      const isNew = settings !== undefined && (['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'codec'] as const).some(option => settings[option] !== group?.settings[option])
+      const isNew =
+        settings !== undefined &&
+        (['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'codec'] as const).some(
+          option => settings[option] !== group?.settings[option]
+        )
       if (isNew) group?.configure(settings)
     }
   }
@@ -309,26 +400,50 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const isWhole = settings.source !== undefined || !group.terms.hasLoader
     if (options.maxBytes !== undefined) this.#memory.reserve(name, settings.maxBytes)
     else if (isWhole) this.#memory.reserve(name)
-    group.reconfigure(isWhole ? settings : { ...group.settings, ...Object.fromEntries(Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)) })
+    group.reconfigure(
+      isWhole
+        ? settings
+        : {
+            ...group.settings,
+            ...Object.fromEntries(
+              Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)
+            )
+          }
+    )
     this.#cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) this.#kept?.restore(name)
     this.#terms.look()
   }
 
-  /** Makes the callback that tells the log and the application when a group answers with old values. A source that fails on and off causes one warning a minute. */
+  /**
+   * Makes the callback that tells the log and the application when a group answers with old values. A source that fails
+   * on and off causes one warning a minute.
+   */
   #tellOf (group: string): (old: OldAnswers | undefined) => void {
     let now: OldAnswers | undefined
     let warnedAt = -Infinity
     return old => {
       const { since, reason } = (old ?? now) as OldAnswers
       now = old
-      this.safeDispatchEvent('group:old', { detail: { group, since: new Date(since), reason, isOver: old === undefined } })
+      this.safeDispatchEvent('group:old', {
+        detail: { group, since: new Date(since), reason, isOver: old === undefined }
+      })
       const isNews = Date.now() - warnedAt >= WARNED_EVERY
       if (old !== undefined && isNews) {
         warnedAt = Date.now()
-        this.#operatorLog.tell('warn', 'GROUPCACHE_OLD_VALUES', `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`, { group })
+        this.#operatorLog.tell(
+          'warn',
+          'GROUPCACHE_OLD_VALUES',
+          `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`,
+          { group }
+        )
       } else if (old === undefined && warnedAt >= since) {
-        this.#operatorLog.tell('info', 'GROUPCACHE_NEW_VALUES', `group ${show(group)} loads new values again, after ${Math.ceil((Date.now() - since) / 1_000)} s`, { group })
+        this.#operatorLog.tell(
+          'info',
+          'GROUPCACHE_NEW_VALUES',
+          `group ${show(group)} loads new values again, after ${Math.ceil((Date.now() - since) / 1_000)} s`,
+          { group }
+        )
       }
     }
   }
@@ -346,7 +461,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       group.makesValues = true
       this.#cluster.tellGroups()
     }
-    return new GroupHandle<V>({ group, peers: this.#cluster.core.peersOf(group.name), clock: systemClock, random: Math.random, onClose, onMake })
+    return new GroupHandle<V>({
+      group,
+      peers: this.#cluster.core.peersOf(group.name),
+      clock: systemClock,
+      random: Math.random,
+      onClose,
+      onMake
+    })
   }
 
   async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
@@ -355,7 +477,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const { view, coherence } = this.#cluster.core
     if (!view.isOpen) throw new NotStartedError('the node is not started, or was stopped')
     this.#waiting++
-    await traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }).finally(() => { this.#waiting-- })
+    await traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }).finally(() => {
+      this.#waiting--
+    })
   }
 
   // ---- members ----
@@ -373,8 +497,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await this.#cluster.admission.replace(peers)
   }
 
-  async ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void> {
-    const known = optionsObject<typeof options>('options', objectOption('options', options), ['members', 'ifThere', 'signal'])
+  async ready (options: { members: number; ifThere?: boolean | undefined } & SignalOptions): Promise<void> {
+    const known = optionsObject<typeof options>('options', objectOption('options', options), [
+      'members',
+      'ifThere',
+      'signal'
+    ])
     const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
     const signal = signalOption('signal', known.signal)
     const ifThere = booleanOption('ifThere', known.ifThere, false)
@@ -391,8 +519,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#waiting--
       }
     }
-    // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up, it counts as ready anyway
-    await untilAborted(signal, Promise.all([this.#cluster.core.settled(), this.#kept?.restored(SETTLE_PATIENCE)])).catch(() => {})
+    // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
+    // it counts as ready anyway
+    await untilAborted(
+      signal,
+      Promise.all([this.#cluster.core.settled(), this.#kept?.restored(SETTLE_PATIENCE)])
+    ).catch(() => {})
   }
 
   async handOver (): Promise<void> {
@@ -413,7 +545,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#groups.isOfStore
   }
 
-  /** Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that one. */
+  /**
+   * Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that one.
+   */
   refusesBytes (group: string): boolean {
     const codec = this.#groups.get(group)?.settings.codec
     return codec instanceof AnyCodec && !codec.takes('bytes')
@@ -460,11 +594,21 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#figures.events.count++
   }
 
-  /** Records that a dead member is not expected back, and tells all other members, because each counts it as missing in its metrics. */
+  /**
+   * Records that a dead member is not expected back, and tells all other members, because each counts it as missing in
+   * its metrics.
+   */
   dismiss (member: { name: string, id: string }): void {
     this.#figures.events.note('dismiss', member)
     for (const { self, peerId } of this.members) {
-      if (!self) this.#cluster.core.network.peer(peerId.toString()).call(DISMISS, member).catch((err: unknown) => { this.#log('%p was not told that a member is not coming back - %e', peerId, err) })
+      if (!self) {
+        this.#cluster.core.network
+          .peer(peerId.toString())
+          .call(DISMISS, member)
+          .catch((err: unknown) => {
+            this.#log('%p was not told that a member is not coming back - %e', peerId, err)
+          })
+      }
     }
   }
 
@@ -508,19 +652,28 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #join (): Promise<void> {
     this.#isLeaving = false
     this.#figures.start()
-    // 1. join() waits until the node listens; 2. the node cannot listen, and is stopped; 3. discovery must not start any more
+    // 1. join() waits until the node listens; 2. the node cannot listen, and is stopped; 3. discovery must not start
+    //    any more
     if (!await this.#cluster.join()) return
     await this.#sources.start()
     this.#search.begin(this.#hasSources)
     this.#lookForKeepers()
   }
 
-  /** In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get would load a value that the cluster already has. */
+  /**
+   * In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get
+   * would load a value that the cluster already has.
+   */
   async metKeepers (): Promise<void> {
-    while (this.#onlyAsks && !this.#life.isStopped && !this.#search.isOver && !this.#cluster.view.hasKeepers) await pause(systemClock, KEEPERS_LOOK)
+    while (this.#onlyAsks && !this.#life.isStopped && !this.#search.isOver && !this.#cluster.view.hasKeepers) {
+      await pause(systemClock, KEEPERS_LOOK)
+    }
   }
 
-  /** Warns if all members have weight 0, because they share no values then. Waits first: that is normal for a moment at a start or a deploy. */
+  /**
+   * Warns if all members have weight 0, because they share no values then. Waits first: that is normal for a moment at
+   * a start or a deploy.
+   */
   #lookForKeepers (): void {
     clearTimeout(this.#keepersTimer)
     if (!this.#onlyAsks || this.#cluster.view.hasKeepers || this.#isLeaving) return
@@ -532,22 +685,39 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   async #leave (): Promise<void> {
     this.#stopBy = systemClock.now() + this.#handOver.timeout
-    // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment only. A node that could not listen restores nothing
-    if (this.#kept !== undefined && this.#cluster.view.isOpen) await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
+    // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment
+    // only. A node that could not listen restores nothing
+    if (this.#kept !== undefined && this.#cluster.view.isOpen) {
+      await this.#kept.restored(Math.min(SETTLE_PATIENCE, this.#handOver.timeout / 2))
+    }
     this.#search.stop()
     this.#isLeaving = true
     clearTimeout(this.#keepersTimer)
     await this.#sources.stop()
-    await Promise.all([this.#giveDay(), this.#cluster.leave(this.#kept === undefined ? this.#handOver : { ...this.#handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) })])
+    await Promise.all([
+      this.#giveDay(),
+      this.#cluster.leave(
+        this.#kept === undefined
+          ? this.#handOver
+          : { ...this.#handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) }
+      )
+    ])
   }
 
-  /** Passes this member's figures of the last day to another member: otherwise a deploy, which replaces all members, would lose them. */
+  /**
+   * Passes this member's figures of the last day to another member: otherwise a deploy, which replaces all members,
+   * would lose them.
+   */
   async #giveDay (): Promise<void> {
     const { bytes } = this.#figures.day
-    const others = this.members.filter(({ self, weight, state }) => !self && weight > 0 && state === 'alive').map(({ peerId }) => this.#cluster.core.network.peer(peerId.toString()))
+    const others = this.members
+      .filter(({ self, weight, state }) => !self && weight > 0 && state === 'alive')
+      .map(({ peerId }) => this.#cluster.core.network.peer(peerId.toString()))
     const heir = others.find(other => other.isAsked)
     if (bytes.length === 0 || heir === undefined) return
-    await heir.call(DAY, bytes, { timeout: DAY_TIMEOUT }).catch((err: unknown) => { this.#log('nobody took over what the charts show of this member - %e', err) })
+    await heir.call(DAY, bytes, { timeout: DAY_TIMEOUT }).catch((err: unknown) => {
+      this.#log('nobody took over what the charts show of this member - %e', err)
+    })
   }
 
   async #end (): Promise<void> {
@@ -611,7 +781,10 @@ export interface LifeInit {
   end: () => Promise<void>
 }
 
-/** Orders the starts and stops of a service: its node calls them, and so may the application, at any time and repeatedly. */
+/**
+ * Orders the starts and stops of a service: its node calls them, and so may the application, at any time and
+ * repeatedly.
+ */
 export class Lifecycle {
   readonly #init: LifeInit
   #isNodeStarting = false

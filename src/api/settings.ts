@@ -2,7 +2,13 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
-import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_BYTES, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
+import {
+  DEFAULT_CLUSTER,
+  DEFAULT_HAND_OVER_BYTES,
+  DEFAULT_HAND_OVER_TIMEOUT,
+  DEFAULT_RPC_TIMEOUT,
+  MAX_STANDSTILL
+} from '../util/constants.js'
 import { bootstrap } from '../cluster/discovery/bootstrap.js'
 import { dns } from '../cluster/discovery/dns.js'
 import { host, mdns } from '../cluster/discovery/mdns.js'
@@ -10,8 +16,26 @@ import { pull } from '../cluster/discovery/pull.js'
 import { warningOf } from './errors.js'
 import { MAX_WEIGHT, MIN_WEIGHT } from '../cluster/membership/member-record.js'
 import { TIMINGS } from '../cluster/membership/detector.js'
-import { booleanOption, durationOption, nameOption, numberOption, oneOf, optionsObject, refuse, sizeOption } from './validation.js'
-import type { Discovery, GroupcacheInit, GroupcacheLog, MembershipInit, RpcInit, HandOverInit, Timing, TimingPreset } from './types/groupcache.js'
+import {
+  booleanOption,
+  durationOption,
+  nameOption,
+  numberOption,
+  oneOf,
+  optionsObject,
+  refuse,
+  sizeOption
+} from './validation.js'
+import type {
+  Discovery,
+  GroupcacheInit,
+  GroupcacheLog,
+  MembershipInit,
+  RpcInit,
+  HandOverInit,
+  Timing,
+  TimingPreset
+} from './types/groupcache.js'
 
 export interface Settings {
   cluster: string
@@ -35,13 +59,29 @@ export interface Settings {
   log: GroupcacheLog | false | undefined
 }
 
-export const INIT_OPTIONS = ['cluster', 'name', 'weight', 'zone', 'store', 'discovery', 'membership', 'rpc', 'handOver', 'maxBytes', 'folder', 'log'] as const satisfies ReadonlyArray<keyof GroupcacheInit>
+export const INIT_OPTIONS = [
+  'cluster',
+  'name',
+  'weight',
+  'zone',
+  'store',
+  'discovery',
+  'membership',
+  'rpc',
+  'handOver',
+  'maxBytes',
+  'folder',
+  'log'
+] as const satisfies ReadonlyArray<keyof GroupcacheInit>
 
 const PRESETS = Object.keys(TIMINGS) as TimingPreset[]
 const TIMING_OPTIONS = Object.keys(TIMINGS.lan) as Array<keyof Timing>
 /** Milliseconds: the minimum of each duration in the option `membership`. */
 const MIN_DURATION = 20
-/** Shortest time until a silent member is declared dead: a member frozen for MAX_STANDSTILL asks what it missed, and needs a moment to notice that it was frozen. */
+/**
+ * Shortest time until a silent member is declared dead: a member frozen for MAX_STANDSTILL asks what it missed, and
+ * needs a moment to notice that it was frozen.
+ */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
 /** What files of environment variables and editors leave in a value, and nobody means. The first that fits is named. */
@@ -61,13 +101,19 @@ const EFFECTS = {
 /** The options of one node are checked several times. */
 const warned = new Set<string>()
 
-/** Warns of leftovers in a value, and leaves them there: members of earlier releases do, so trimming would split a cluster during an upgrade. */
+/**
+ * Warns of leftovers in a value, and leaves them there: members of earlier releases do, so trimming would split a
+ * cluster during an upgrade.
+ */
 function asWritten (option: keyof typeof EFFECTS, value: string): string {
   // plain names skip the patterns, which load tables of Unicode
   if (/^[\w./-]*$/.test(value)) return value
   const cause = LEFTOVERS.find(([pattern]) => pattern.test(value))?.[1]
   if (cause === undefined) return value
-  const shown = JSON.stringify(value).replaceAll(/(?! )[\s\p{Cc}\p{Cf}]/gu, letter => `\\u{${(letter.codePointAt(0) as number).toString(16)}}`)
+  const shown = JSON.stringify(value).replaceAll(
+    /(?! )[\s\p{Cc}\p{Cf}]/gu,
+    letter => `\\u{${(letter.codePointAt(0) as number).toString(16)}}`
+  )
   const message = `${option} ${shown} ${cause}, and is taken as it is: ${EFFECTS[option]}. Correct it where it is set, for all members that have it so`
   if (!warned.has(message)) process.emitWarning(message, warningOf('GROUPCACHE_ENCODING'))
   warned.add(message)
@@ -85,7 +131,11 @@ export function settingsOf (init: GroupcacheInit): Settings {
   const known = optionsObject<GroupcacheInit>('options', init, INIT_OPTIONS)
   const rpc = optionsObject<RpcInit>('rpc', known.rpc, ['timeout'])
   const store = booleanOption('store', known.store, false)
-  if (store && known.weight === 0) throw new InvalidParametersError('weight: expected more than 0 with store: true, which keeps values, got 0, which only asks')
+  if (store && known.weight === 0) {
+    throw new InvalidParametersError(
+      'weight: expected more than 0 with store: true, which keeps values, got 0, which only asks'
+    )
+  }
   return {
     cluster: known.cluster === undefined ? DEFAULT_CLUSTER : asWritten('cluster', nameOption('cluster', known.cluster)),
     isNamed: known.cluster !== undefined,
@@ -96,7 +146,8 @@ export function settingsOf (init: GroupcacheInit): Settings {
     discovery: discoveryOf(known.discovery),
     membership: membershipOf(known.membership),
     handOver: handOverOf(known.handOver),
-    maxBytes: known.maxBytes === undefined ? undefined : sizeOption('maxBytes', known.maxBytes, { fallback: 0, min: 1024 }),
+    maxBytes:
+      known.maxBytes === undefined ? undefined : sizeOption('maxBytes', known.maxBytes, { fallback: 0, min: 1024 }),
     rpcTimeout: durationOption('rpc.timeout', rpc.timeout, DEFAULT_RPC_TIMEOUT, 10),
     folder: folderOption(known.folder),
     log: logOption(known.log)
@@ -112,13 +163,19 @@ function folderOption (folder: unknown): string | undefined {
 }
 
 function weightOption (weight: number | undefined): number {
-  const isFitting = weight === undefined || weight === 0 || (typeof weight === 'number' && weight >= MIN_WEIGHT && weight <= MAX_WEIGHT)
+  const isFitting =
+    weight === undefined ||
+    weight === 0 ||
+    (typeof weight === 'number' && weight >= MIN_WEIGHT && weight <= MAX_WEIGHT)
   if (!isFitting) refuse('weight', `0, which only asks, or a number from ${MIN_WEIGHT} to ${MAX_WEIGHT}`, weight)
   return weight ?? 1
 }
 
 function logOption (log: GroupcacheInit['log']): Settings['log'] {
-  const isLog = log === undefined || log === false || (['info', 'warn'] as const).every(name => typeof (log as Partial<GroupcacheLog> | null)?.[name] === 'function')
+  const isLog =
+    log === undefined ||
+    log === false ||
+    (['info', 'warn'] as const).every(name => typeof (log as Partial<GroupcacheLog> | null)?.[name] === 'function')
   if (!isLog) refuse('log', 'an object with the methods info and warn, such as console, or false', log)
   return log
 }
@@ -131,7 +188,10 @@ function handOverOf (handOver: HandOverInit | undefined): Settings['handOver'] {
   }
 }
 
-/** The factories of discovery sources. They and their results are both functions, so a forgotten call needs a check of its own. */
+/**
+ * The factories of discovery sources. They and their results are both functions, so a forgotten call needs a check of
+ * its own.
+ */
 const MAKERS: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 
 function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] {
@@ -140,20 +200,41 @@ function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] 
     refuse('discovery', 'an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn)', discovery)
   }
   const uncalled = discovery.find(source => MAKERS.includes(source))
-  if (uncalled !== undefined) throw new InvalidParametersError(`discovery: expected a source, which is what ${uncalled.name}(…) returns, got the function ${uncalled.name} itself`)
+  if (uncalled !== undefined) {
+    throw new InvalidParametersError(
+      `discovery: expected a source, which is what ${uncalled.name}(…) returns, got the function ${uncalled.name} itself`
+    )
+  }
   return discovery
 }
 
 function membershipOf (membership: GroupcacheInit['membership']): Settings['membership'] {
-  if (typeof membership === 'string' && oneOf('membership', membership, ['gossip', 'manual'], 'gossip') === 'manual') return 'manual'
-  const { preset, ...known } = optionsObject<MembershipInit>('membership', typeof membership === 'string' ? undefined : membership, ['preset', ...TIMING_OPTIONS])
+  if (typeof membership === 'string' && oneOf('membership', membership, ['gossip', 'manual'], 'gossip') === 'manual') {
+    return 'manual'
+  }
+  const { preset, ...known } = optionsObject<MembershipInit>(
+    'membership',
+    typeof membership === 'string' ? undefined : membership,
+    ['preset', ...TIMING_OPTIONS]
+  )
   const timing = { ...TIMINGS[oneOf('membership.preset', preset, PRESETS, 'lan')] }
   for (const name of TIMING_OPTIONS) {
     const what = `membership.${name}`
-    timing[name] = name === 'indirectProbes' ? numberOption(what, known[name], { fallback: timing[name], min: 0, max: 16, integer: true }) : durationOption(what, known[name], timing[name], MIN_DURATION)
+    timing[name] =
+      name === 'indirectProbes'
+        ? numberOption(what, known[name], { fallback: timing[name], min: 0, max: 16, integer: true })
+        : durationOption(what, known[name], timing[name], MIN_DURATION)
   }
   const { probeTimeout, suspicionMin, suspicionMax } = timing
-  if (suspicionMax < suspicionMin) throw new InvalidParametersError(`membership.suspicionMax: expected at least suspicionMin, ${suspicionMin}, got ${suspicionMax}`)
-  if (2 * probeTimeout + suspicionMin < MIN_DEATH) throw new InvalidParametersError(`membership: expected 2 · probeTimeout + suspicionMin of at least ${MIN_DEATH} ms, got 2 · ${probeTimeout} + ${suspicionMin}: who freezes for less keeps its keys`)
+  if (suspicionMax < suspicionMin) {
+    throw new InvalidParametersError(
+      `membership.suspicionMax: expected at least suspicionMin, ${suspicionMin}, got ${suspicionMax}`
+    )
+  }
+  if (2 * probeTimeout + suspicionMin < MIN_DEATH) {
+    throw new InvalidParametersError(
+      `membership: expected 2 · probeTimeout + suspicionMin of at least ${MIN_DEATH} ms, got 2 · ${probeTimeout} + ${suspicionMin}: who freezes for less keeps its keys`
+    )
+  }
   return timing
 }

@@ -1,4 +1,5 @@
-// A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over whichever transport a caller brings.
+// A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over whichever
+// transport a caller brings.
 
 import '../util/polyfills.js'
 import { identify } from '@libp2p/identify'
@@ -23,12 +24,20 @@ import { outside } from '../util/outside.js'
 import { listenByDefault, parseAddress } from '../rpc/addresses.js'
 import { warnOfOpenDoor } from '../observability/warnings.js'
 import { isForRequests } from '../rpc/wire/frames.js'
-import type { GroupcacheComponents, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from './types/groupcache.js'
+import type {
+  GroupcacheComponents,
+  GroupcacheInit,
+  GroupcacheOptions,
+  StandaloneGroupcache
+} from './types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
-/** Without this, workers of node:cluster (and so of PM2) would share one port and be mistaken for each other. libp2p's type lacks the option, but libp2p passes it on. */
+/**
+ * Without this, workers of node:cluster (and so of PM2) would share one port and be mistaken for each other. libp2p's
+ * type lacks the option, but libp2p passes it on.
+ */
 const OWN_PORT = { exclusive: true } as object
 
 /** See index.ts. */
@@ -37,7 +46,11 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
 }
 
 async function create (options: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject<GroupcacheOptions>('options', options, [...INIT_OPTIONS, 'listen', 'announce', 'privateKey', 'secret', 'allow', 'metrics'])
+  const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject<GroupcacheOptions>(
+    'options',
+    options,
+    [...INIT_OPTIONS, 'listen', 'announce', 'privateKey', 'secret', 'allow', 'metrics']
+  )
   const addresses = {
     listen: addressesOption('listen', listen) ?? [listenByDefault()],
     announce: addressesOption('announce', announce) ?? []
@@ -81,9 +94,21 @@ export interface StandaloneInit extends NodeOptions {
 }
 
 /** Builds a member without starting its node. @throws InvalidParametersError when an option is wrong */
-export async function buildStandalone ({ init, addresses, transport, privateKey, metrics, secret, allow }: StandaloneInit): Promise<StandaloneService> {
+export async function buildStandalone ({
+  init,
+  addresses,
+  transport,
+  privateKey,
+  metrics,
+  secret,
+  allow
+}: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
-  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({ cluster: settings.cluster, secret, allow })
+  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({
+    cluster: settings.cluster,
+    secret,
+    allow
+  })
   const topics = settings.membership === 'manual' ? [] : [newsTopicOf(settings.cluster)]
   let cache: StandaloneService | undefined
   const node = await createLibp2p({
@@ -94,7 +119,12 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
     transports: [transport],
     connectionEncrypters,
     connectionGater,
-    streamMuxers: [yamux({ maxEarlyStreams: MAX_EARLY_STREAMS, streamOptions: { maxStreamWindowSize: STREAM_BYTES, maxReadBufferLength: STREAM_BYTES } })],
+    streamMuxers: [
+      yamux({
+        maxEarlyStreams: MAX_EARLY_STREAMS,
+        streamOptions: { maxStreamWindowSize: STREAM_BYTES, maxReadBufferLength: STREAM_BYTES }
+      })
+    ],
     connectionManager: {
       // keeps the order in which our dialler has sorted the addresses
       addressSorter: () => 0,
@@ -125,16 +155,31 @@ export async function buildStandalone ({ init, addresses, transport, privateKey,
 function privateKeyOption (value: PrivateKey): PrivateKey {
   // the message does not show the value, which is meant to be secret
   const { type, raw, publicKey, sign }: Partial<PrivateKey> = Object(value) as Partial<PrivateKey>
-  const isKey = typeof type === 'string' && raw instanceof Uint8Array && typeof sign === 'function' && typeof publicKey === 'object' && publicKey !== null
-  if (!isKey) throw new InvalidParametersError('privateKey: expected a private key of libp2p\'s, such as generateKeyPair(\'Ed25519\') of @libp2p/crypto/keys makes')
+  const isKey =
+    typeof type === 'string' &&
+    raw instanceof Uint8Array &&
+    typeof sign === 'function' &&
+    typeof publicKey === 'object' &&
+    publicKey !== null
+  if (!isKey) {
+    throw new InvalidParametersError(
+      "privateKey: expected a private key of libp2p's, such as generateKeyPair('Ed25519') of @libp2p/crypto/keys makes"
+    )
+  }
   return value
 }
 
-/** A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops {@link service}. */
+/**
+ * A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops
+ * {@link service}.
+ */
 export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
   // set right after the node was made; a node needs its services first
   libp2p!: Libp2p
-  /** The object that libp2p starts and stops. It is separate because this class's own `start` and `stop` act on the whole node. */
+  /**
+   * The object that libp2p starts and stops. It is separate because this class's own `start` and `stop` act on the
+   * whole node.
+   */
   readonly service: Startable
   readonly #parts: GroupcacheComponents
   readonly #hold: EventLoopHold
@@ -145,7 +190,8 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     this.#parts = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
     const { peerStore, connectionManager, logger } = components
-    const isPresent = (peer: PeerId): boolean => this.members.some(member => member.peerId.equals(peer)) || connectionManager.getConnections(peer).length > 0
+    const isPresent = (peer: PeerId): boolean =>
+      this.members.some(member => member.peerId.equals(peer)) || connectionManager.getConnections(peer).length > 0
     const gonePeers = new GonePeers({ peerStore, isPresent, clock: systemClock, logger })
     const service = {
       [Symbol.toStringTag]: this[Symbol.toStringTag],
@@ -208,14 +254,18 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     const clearTimers = leftoverTimers(this.#parts)
     await this.libp2p.stop()
     clearTimers()
-    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of node:timers/promises recurses for ever in Next.js 16.1
+    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
+    // node:timers/promises recurses for ever in Next.js 16.1
     for (let i = 0; i < QUEUE_TIMERS; i++) {
       await new Promise<void>(nextRound)
       await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
     }
   }
 
-  /** Ends as a killed process does: without a goodbye, and with nothing handed over. For tests that want to see it happen. */
+  /**
+   * Ends as a killed process does: without a goodbye, and with nothing handed over. For tests that want to see it
+   * happen.
+   */
   async kill (): Promise<void> {
     await this.abandon()
     await this.stop()

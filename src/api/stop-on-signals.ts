@@ -11,7 +11,10 @@ const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 /** Milliseconds. */
 const SAME_SIGNAL = 1_000
 const IGNORED_AFTER = 100
-/** Process-wide state: the listeners that stopOnSignals added, to tell them from other listeners, and how many nodes are stopping. */
+/**
+ * Process-wide state: the listeners that stopOnSignals added, to tell them from other listeners, and how many nodes are
+ * stopping.
+ */
 const all = ofProcess('signals', () => ({ listeners: new WeakSet<object>(), stopping: 0 }))
 
 export interface Stoppable {
@@ -21,15 +24,16 @@ export interface Stoppable {
 }
 
 /**
- * Stops a node when this process is told to end: the node hands over its values and says goodbye. Then the process ends by
- * that signal, unless others listen for it. Another Ctrl-C, a second or more after the first, ends it at once.
+ * Stops a node when this process is told to end: the node hands over its values and says goodbye. Then the process ends
+ * by that signal, unless others listen for it. Another Ctrl-C, a second or more after the first, ends it at once.
  *
  * ```ts
  * const cache = await createGroupcache()
  * stopOnSignals(cache, { server: app.listen(3000) })
  * ```
  *
- * Give the process as long as `handOver.timeout` and a little more: Kubernetes waits for 30 s, PM2 for 1.6 s (`kill_timeout`).
+ * Give the process as long as `handOver.timeout` and a little more: Kubernetes waits for 30 s, PM2 for 1.6 s
+ * (`kill_timeout`).
  *
  * @param options - the options, or just the list of signals
  * @throws InvalidParametersError for a wrong option

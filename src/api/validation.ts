@@ -13,7 +13,11 @@ export function refuse (what: string, expected: string, value: unknown): never {
 }
 
 /** An options object that may be missing; unknown names are refused, because they are most often typing errors. */
-export function optionsObject<T extends object> (what: string, value: unknown, known: ReadonlyArray<keyof T & string>): T {
+export function optionsObject<T extends object> (
+  what: string,
+  value: unknown,
+  known: ReadonlyArray<keyof T & string>
+): T {
   if (value === undefined) return {} as T
   if (isSignal(value)) refuse(what, 'an object of options, such as { signal }', value)
   for (const name of Object.keys(objectOption(what, value))) {
@@ -53,7 +57,13 @@ export function numberOption (what: string, value: unknown, range: NumberRange, 
   if (value === undefined) return fallback
   const number = typeof value === 'string' && units !== undefined ? quantity(what, value, units) : value
   const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
-  if (!fits) refuse(what, `${integer ? 'a whole number' : 'a number'} from ${min} ${max === Infinity ? 'on' : `to ${max}`}`, value)
+  if (!fits) {
+    refuse(
+      what,
+      `${integer ? 'a whole number' : 'a number'} from ${min} ${max === Infinity ? 'on' : `to ${max}`}`,
+      value
+    )
+  }
   return number
 }
 
@@ -74,17 +84,21 @@ export function durationOption (what: string, value: unknown, fallback: number, 
 }
 
 export function portOption (what: string, value: unknown): number {
-  if (!Number.isInteger(value) || (value as number) < 1 || (value as number) > MAX_PORT) refuse(what, `a whole number from 1 to ${MAX_PORT}`, value)
+  if (!Number.isInteger(value) || (value as number) < 1 || (value as number) > MAX_PORT) {
+    refuse(what, `a whole number from 1 to ${MAX_PORT}`, value)
+  }
   return value as number
 }
 
 /** A DNS name, with or without a dot at its end, `_service._proto.` at its beginning; or an IP address. */
 export function hostnameOption (what: string, value: unknown): string {
-  const expected = 'a DNS name such as cache.default.svc.cluster.local or _groupcache._tcp.cache.default.svc.cluster.local'
+  const expected =
+    'a DNS name such as cache.default.svc.cluster.local or _groupcache._tcp.cache.default.svc.cluster.local'
   if (typeof value !== 'string') refuse(what, expected, value)
   if (isIP(value) !== 0) return value
   const labels = value.replace(/\.$/, '').split('.')
-  const isName = value.length <= MAX_HOSTNAME && labels.every(label => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))
+  const isName =
+    value.length <= MAX_HOSTNAME && labels.every(label => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))
   const isService = labels.length > 2 && labels[1]?.startsWith('_') === true
   if (!isName || (value.startsWith('_') && !isService)) refuse(what, expected, value)
   return value
@@ -130,7 +144,9 @@ export function booleanOption (what: string, value: unknown, fallback: boolean, 
 
 /** Drops the options that are undefined, so that they override nothing when the object is spread over other options. */
 export function defined<T extends object> (options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as { [K in keyof T]: Exclude<T[K], undefined> }
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
+    [K in keyof T]: Exclude<T[K], undefined>
+  }
 }
 
 export function functionOption<F> (what: string, value: F): F {
@@ -139,7 +155,11 @@ export function functionOption<F> (what: string, value: F): F {
 }
 
 /** A function that is a member of an options object, bound to it, because it may be a method. */
-export function methodOption<T extends object, N extends keyof T & string> (holder: T, name: N, what: string = name): T[N] {
+export function methodOption<T extends object, N extends keyof T & string> (
+  holder: T,
+  name: N,
+  what: string = name
+): T[N] {
   const method = functionOption(what, holder[name]) as (this: T, ...args: never[]) => unknown
   return method.bind(holder) as T[N]
 }

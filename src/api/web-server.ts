@@ -5,7 +5,10 @@ import { durationOption, optionsObject, refuse } from './validation.js'
 import type { Duration } from './types/group.js'
 import type { Server } from 'node:http'
 
-/** Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a request that a client has just sent. */
+/**
+ * Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a
+ * request that a client has just sent.
+ */
 const LAST_USE = 300
 /** Milliseconds between two sweeps that close idle connections. */
 const SWEEP = 200
@@ -18,18 +21,31 @@ export interface StopOptions {
   /** @default ['SIGTERM', 'SIGINT'] */
   signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`) or Hono (`serve()`). It ends before the cache does: it takes no
-   * more connections, and answers the requests that it has, which may still need the cache.
+   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`) or Hono
+   * (`serve()`). It ends before the cache does: it takes no more connections, and answers the requests that it has,
+   * which may still need the cache.
    */
-  server?: Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>> | undefined
-  /** How long these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions of HTTP/2 are waited for as long, and stay open. @default 5_000 */
+  server?:
+    | (Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> &
+        Partial<Pick<Server, 'closeAllConnections'>>)
+    | undefined
+  /**
+   * How long these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions
+   * of HTTP/2 are waited for as long, and stay open.
+   * @default 5_000
+   */
   timeout?: Duration | undefined
 }
 
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
-  const known = optionsObject<StopOptions>('options', isList(options) ? { signals: options } : options, ['signals', 'server', 'timeout'])
-  const isServer = known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
+  const known = optionsObject<StopOptions>('options', isList(options) ? { signals: options } : options, [
+    'signals',
+    'server',
+    'timeout'
+  ])
+  const isServer =
+    known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
   if (!isServer) refuse('server', 'a web server, as app.listen() returns it', known.server)
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
@@ -42,8 +58,12 @@ function isList (options: readonly NodeJS.Signals[] | StopOptions): options is r
 export async function endServer ({ server, timeout }: StopOptions & { timeout: number }): Promise<void> {
   if (server === undefined) return
   // a client that keeps its connection open would otherwise go on asking
-  server.prependListener('request', ({ httpVersionMajor }, response) => { if (httpVersionMajor < 2) response.setHeader('connection', 'close') })
-  await new Promise(resolve => { setTimeout(resolve, LAST_USE) })
+  server.prependListener('request', ({ httpVersionMajor }, response) => {
+    if (httpVersionMajor < 2) response.setHeader('connection', 'close')
+  })
+  await new Promise(resolve => {
+    setTimeout(resolve, LAST_USE)
+  })
   await caughtUp()
   const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
   let late: NodeJS.Timeout | undefined
@@ -57,7 +77,8 @@ export async function endServer ({ server, timeout }: StopOptions & { timeout: n
 }
 
 /**
- * Resolves when the process has read its pending input, or has stayed too busy for that. Node counts a connection as idle until it has read the request: 1. the process is busy with a hand-over;
+ * Resolves when the process has read its pending input, or has stayed too busy for that. Node counts a connection as
+ * idle until it has read the request: 1. the process is busy with a hand-over;
  * 2. a request comes; 3. idle connections are closed, and the request fails.
  */
 async function caughtUp (): Promise<void> {

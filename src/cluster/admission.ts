@@ -36,7 +36,11 @@ export interface AdmissionInit {
   admit: (record: MemberRecord, byUser: boolean) => void
   /** Removes a member from this node's ring. */
   expel: (id: string) => void
-  /** A member, or this node, has answered at an address that it does not list as its own: others may answer there next time. @default nobody is told */
+  /**
+   * A member, or this node, has answered at an address that it does not list as its own: others may answer there next
+   * time.
+   * @default nobody is told
+   */
   onElsewhere?: ((address: Multiaddr, id: string) => void) | undefined
 }
 
@@ -44,12 +48,17 @@ export class Admission {
   readonly #init: AdmissionInit
   /** Dials under way, by address, so that a peer that is found several times at once is dialled once. */
   readonly #underWay = new Map<string, Promise<PeerId>>()
-  /** The peer that answered at each address, as given. After a disconnect `isStill` is false: another peer may be there, or the same one with another weight. At most MAX_MEMBERS. */
+  /**
+   * The peer that answered at each address, as given. After a disconnect `isStill` is false: another peer may be there,
+   * or the same one with another weight. At most MAX_MEMBERS.
+   */
   readonly #answeredAt = new Map<string, { readonly id: string, isStill: boolean }>()
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
   /** Lists are applied one after the other: each replaces the one before. */
   readonly #lists = new Concurrency(1)
-  /** Counts removals of peers. `#removedAt` holds the count at each peer's last removal, for at most MAX_MEMBERS peers. */
+  /**
+   * Counts removals of peers. `#removedAt` holds the count at each peer's last removal, for at most MAX_MEMBERS peers.
+   */
   #removals = 0
   readonly #removedAt = new Map<string, number>()
 
@@ -61,12 +70,20 @@ export class Admission {
   async add (peer: string | Multiaddr, options: AdmissionOptions = {}): Promise<PeerId> {
     const address = parseAddress(peer)
     this.#checkOpen()
-    const id = this.idOf(address) === this.#init.self.toString() ? this.#init.self : await this.#admit(address, options)
-    if (id.equals(this.#init.self)) throw new InvalidParametersError(`peer: expected another node, got this node's own address ${address.toString()}`)
+    const id =
+      this.idOf(address) === this.#init.self.toString() ? this.#init.self : await this.#admit(address, options)
+    if (id.equals(this.#init.self)) {
+      throw new InvalidParametersError(
+        `peer: expected another node, got this node's own address ${address.toString()}`
+      )
+    }
     return id
   }
 
-  /** Dials an address to see which peer answers now, even if one has answered before. @returns this node's id where it was this node */
+  /**
+   * Dials an address to see which peer answers now, even if one has answered before.
+   * @returns this node's id where it was this node
+   */
   async lookAgain (address: Multiaddr): Promise<PeerId> {
     this.#checkOpen()
     return this.#admit(address, { byUser: false })
@@ -105,7 +122,9 @@ export class Admission {
   /** See Groupcache.removePeer. */
   remove (peer: string | PeerId | Multiaddr): void {
     const id = this.idOf(peer)
-    if (id === this.#init.self.toString()) throw new InvalidParametersError('peer: expected another node, got this one; use stop()')
+    if (id === this.#init.self.toString()) {
+      throw new InvalidParametersError('peer: expected another node, got this one; use stop()')
+    }
     if (id === undefined) return
     putLast(this.#removedAt, id, ++this.#removals, MAX_MEMBERS)
     this.#init.expel(id)
@@ -171,17 +190,25 @@ export class Admission {
       putLast(this.#answeredAt, address.toString(), { id: record.id, isStill: true }, MAX_MEMBERS)
       return remotePeer
     } catch (err) {
-      if (signal?.aborted === true || err instanceof HandshakeRefusedError || (err instanceof NotStartedError && !this.#init.isOpen())) throw err
+      if (
+        signal?.aborted === true ||
+        err instanceof HandshakeRefusedError ||
+        (err instanceof NotStartedError && !this.#init.isOpen())
+      ) { throw err }
       // an address of ours that only dialling could tell, a DNS name for example
       if (isOfSelf(err)) {
         // in manual mode lists are gone through again and again; a DNS name may lead to another peer next time
-        if (!isName(address)) putLast(this.#answeredAt, address.toString(), { id: this.#init.self.toString(), isStill: true }, MAX_MEMBERS)
+        if (!isName(address)) {
+          putLast(this.#answeredAt, address.toString(), { id: this.#init.self.toString(), isStill: true }, MAX_MEMBERS)
+        }
         this.#noteWhere(address, address, this.#init.self.toString(), this.#init.ownAddresses().map(String))
         return this.#init.self
       }
       // the peer may be a member by now, through what it has sent on that connection
       const member = connection === undefined ? undefined : this.#init.view.get(connection.remotePeer.toString())
-      if (member !== undefined && connection !== undefined) this.#noteWhere(address, connection.remoteAddr, member.peerId.toString(), member.multiaddrs.map(String))
+      if (member !== undefined && connection !== undefined) {
+        this.#noteWhere(address, connection.remoteAddr, member.peerId.toString(), member.multiaddrs.map(String))
+      }
       const failure = new PeerUnreachableError(address.toString(), refusal ?? this.#explain(err, connection), err)
       // both know of each other by now, and have nothing to say
       if (refusal !== undefined && connection !== undefined) dialler.abort(connection.remotePeer, failure)
@@ -189,9 +216,14 @@ export class Admission {
     }
   }
 
-  /** @param where - the address that was dialled, with a name in it resolved @param addresses - where the peer that answered says that it listens */
+  /**
+   * @param where - the address that was dialled, with a name in it resolved
+   * @param addresses - where the peer that answered says that it listens
+   */
   #noteWhere (address: Multiaddr, where: Multiaddr, id: string, addresses: readonly string[]): void {
-    const isItsOwn = addresses.some(own => own === where.toString() || own.startsWith(`${withoutPeer(where)}/p2p/`) || own === withoutPeer(where))
+    const isItsOwn = addresses.some(
+      own => own === where.toString() || own.startsWith(`${withoutPeer(where)}/p2p/`) || own === withoutPeer(where)
+    )
     if (peerIdIn(address) === undefined && !isItsOwn) this.#init.onElsewhere?.(address, id)
   }
 
@@ -225,7 +257,9 @@ export class Admission {
   }
 
   #explain (err: unknown, connection: Connection | undefined): string {
-    if (err instanceof Error && err.name === 'UnsupportedProtocolError') return `it is no member of cluster "${this.#init.cluster}" of a version that this node speaks`
+    if (err instanceof Error && err.name === 'UnsupportedProtocolError') {
+      return `it is no member of cluster "${this.#init.cluster}" of a version that this node speaks`
+    }
     if (err instanceof Error && err.name === 'TimeoutError') return 'it did not answer in time'
     // the other side cuts off a peer that its `allow` does not list after the handshake, and gives no reason
     if (connection !== undefined && connection.status !== 'open') {
@@ -250,7 +284,10 @@ interface AdmissionOutcome {
   error?: Error
 }
 
-/** Whether a dial failed because it led to this node. Also true if a DNS name led to this node and to others, none of which answered. */
+/**
+ * Whether a dial failed because it led to this node. Also true if a DNS name led to this node and to others, none of
+ * which answered.
+ */
 function isOfSelf (err: unknown): boolean {
   if (err instanceof AggregateError) return err.errors.some(isOfSelf)
   return err instanceof Error && err.name === 'InvalidPeerIdError' && err.message.includes('dial self')
@@ -259,7 +296,10 @@ function isOfSelf (err: unknown): boolean {
 function throwFailures (outcomes: readonly AdmissionOutcome[]): void {
   const failures = outcomes.flatMap(({ error }) => error ?? [])
   if (failures.length === 0) return
-  throw new AggregateError(failures, `${failures.length} of ${outcomes.length} peers could not be added: ${failures.map(messageOf).join('; ')}`)
+  throw new AggregateError(
+    failures,
+    `${failures.length} of ${outcomes.length} peers could not be added: ${failures.map(messageOf).join('; ')}`
+  )
 }
 
 export interface KnownPeersInit {
@@ -289,7 +329,10 @@ export class KnownPeers {
     return isManual ? isConnected(peer) : view.get(id) !== undefined
   }
 
-  /** 'own' = this node's address; 'known' = that of a member, connected or soon to be, or of a peer that the user removed; undefined = unknown. */
+  /**
+   * 'own' = this node's address; 'known' = that of a member, connected or soon to be, or of a peer that the user
+   * removed; undefined = unknown.
+   */
   whose (address: Multiaddr): Whose | undefined {
     const { view, roster, admission } = this.#init
     const id = admission.idOf(address)
@@ -333,7 +376,10 @@ export class ManualMembers {
     return [...this.#members.values()]
   }
 
-  /** Adds or updates a member. This node never hears when the member begins a group, so it takes the member to have every group. */
+  /**
+   * Adds or updates a member. This node never hears when the member begins a group, so it takes the member to have
+   * every group.
+   */
   add (told: MemberRecord): void {
     const { app: _app, groups: _groups, ...place } = told
     const record = describedBy(place, told)
@@ -361,7 +407,10 @@ export interface KeptAliveInit {
   clock: Clock
 }
 
-/** With manual membership nothing probes members, so this pings them. That keeps connections alive, and finds a silently lost one before a get has to wait for it. */
+/**
+ * With manual membership nothing probes members, so this pings them. That keeps connections alive, and finds a silently
+ * lost one before a get has to wait for it.
+ */
 export class KeptAlive {
   readonly #init: KeptAliveInit
   #timer: Timer | undefined

@@ -1,4 +1,5 @@
-// Keeps apart applications that have no cluster name: all of these are in the same cluster by default, and would load each other's values.
+// Keeps apart applications that have no cluster name: all of these are in the same cluster by default, and would load
+// each other's values.
 
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
@@ -13,7 +14,9 @@ type NameOf = (folder: string) => string | undefined
 
 function packageName (folder: string): string | undefined {
   try {
-    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8').replace(/^\uFEFF/, '')) as { name?: unknown }
+    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8').replace(/^\uFEFF/, '')) as {
+      name?: unknown
+    }
     return typeof name === 'string' && name !== '' ? name : undefined
   } catch {
     // the file is missing or invalid: the next package.json above counts
@@ -22,13 +25,18 @@ function packageName (folder: string): string | undefined {
 }
 
 /**
- * Names the application that a process runs: by the nearest package.json above its main script that has a name, else by the script's own name. So
- * a web process and a worker of one package are one application, and so are an old and a new release, wherever they lie.
+ * Names the application that a process runs: by the nearest package.json above its main script that has a name, else by
+ * the script's own name. So a web process and a worker of one package are one application, and so are an old and a new
+ * release, wherever they lie.
  *
  * @param script - undefined where there is none, as under `node --eval`
  * @param folder - the working directory; counts where the script belongs to a tool, such as `next start`
  */
-export function applicationOf (script: string | undefined, folder: string, nameOf: NameOf = packageName): string | undefined {
+export function applicationOf (
+  script: string | undefined,
+  folder: string,
+  nameOf: NameOf = packageName
+): string | undefined {
   if (script === undefined || script === '') return undefined
   const isTool = resolve(folder, script).split(sep).includes('node_modules')
   for (let at = isTool ? folder : dirname(resolve(folder, script)); ; at = dirname(at)) {
@@ -96,9 +104,9 @@ export class RefusedPeers {
 type Loaders = ReadonlyMap<string, string>
 
 /**
- * The caches of this process that have no cluster name, by peer id. They all share one package; but if groups of one name load in different
- * ways, they are of different applications all the same, and neither owns keys of the other's. Across processes, this test would keep an old and a
- * new release apart.
+ * The caches of this process that have no cluster name, by peer id. They all share one package; but if groups of one
+ * name load in different ways, they are of different applications all the same, and neither owns keys of the other's.
+ * Across processes, this test would keep an old and a new release apart.
  */
 const here = ofProcess('caches', () => new Map<string, { readonly loaders: Loaders, readonly onChange: (group: string) => void }>())
 
@@ -114,7 +122,12 @@ export class CachesHere {
   }
 
   start (): void {
-    here.set(this.#id, { loaders: this.#loaders, onChange: group => { if (this.#differs(group)) this.#onDiffer(group) } })
+    here.set(this.#id, {
+      loaders: this.#loaders,
+      onChange: group => {
+        if (this.#differs(group)) this.#onDiffer(group)
+      }
+    })
     for (const group of this.#loaders.keys()) this.#tell(group)
   }
 
@@ -122,7 +135,10 @@ export class CachesHere {
     here.delete(this.#id)
   }
 
-  /** @param load - undefined where the group has no loader: a cache that only sets and removes is of the same application */
+  /**
+   * @param load - undefined where the group has no loader: a cache that only sets and removes is of the same
+   * application
+   */
   begin (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     if (load === undefined) this.#loaders.delete(group)
     else this.#loaders.set(group, Function.prototype.toString.call(load))

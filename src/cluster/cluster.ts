@@ -36,11 +36,17 @@ import type { Emit } from '../api/errors.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** The share of the probe timeout for a probe on behalf of another member. That member asks after 0.4 of its timeout, and must hear in time that there was no answer. */
+/**
+ * The share of the probe timeout for a probe on behalf of another member. That member asks after 0.4 of its timeout,
+ * and must hear in time that there was no answer.
+ */
 const PROBE_SHARE = 0.4
 
 /** The libp2p node that the member runs in, and the member's settings. */
-export interface ClusterInit extends Omit<RosterInit, 'self' | 'isOther'>, Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
+export interface ClusterInit
+  extends
+  Omit<RosterInit, 'self' | 'isOther'>,
+  Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
   components: GroupcacheComponents
   cluster: string
   /** The application that this process runs; undefined where the user named the cluster. */
@@ -99,15 +105,36 @@ export class Cluster {
     const isManual = init.membership === 'manual'
     // a peer that the user names becomes a member, whatever it runs
     const application = isManual ? undefined : init.application
-    const record: MemberRecord = { id: self, name: init.name, weight: init.weight, state: 'alive', incarnation: 0, since: init.since, addresses: [], machine: thisMachine(), lease: 'held', ...defined({ groups: isManual || init.isStore === true ? undefined : '', app: application, zone: init.zone, label: init.label }) }
-    this.#refused = new RefusedPeers(application, other => { this.#refuse(other) })
-    this.#cachesHere = application === undefined
-      ? undefined
-      : new CachesHere(self, group => {
-        init.onOtherLoader(group)
-        this.core.roster.groupsDiffer()
+    const record: MemberRecord = {
+      id: self,
+      name: init.name,
+      weight: init.weight,
+      state: 'alive',
+      incarnation: 0,
+      since: init.since,
+      addresses: [],
+      machine: thisMachine(),
+      lease: 'held',
+      ...defined({
+        groups: isManual || init.isStore === true ? undefined : '',
+        app: application,
+        zone: init.zone,
+        label: init.label
       })
-    this.#addresses = new OwnAddresses(init, addresses => { this.#members.readdress(addresses) })
+    }
+    this.#refused = new RefusedPeers(application, other => {
+      this.#refuse(other)
+    })
+    this.#cachesHere =
+      application === undefined
+        ? undefined
+        : new CachesHere(self, group => {
+          init.onOtherLoader(group)
+          this.core.roster.groupsDiffer()
+        })
+    this.#addresses = new OwnAddresses(init, addresses => {
+      this.#members.readdress(addresses)
+    })
     const prefix = `/groupcache/${encodeURIComponent(init.cluster)}`
     this.#dialler = new Dialler({
       self,
@@ -124,7 +151,10 @@ export class Cluster {
       mayJoin: id => !this.#refused.has(id) && init.mayJoin?.(id) !== false,
       isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
-      takePlace: isManual || init.label === undefined || init.weight === 0 || init.isStore === true ? undefined : place => this.#gossip?.take(place) ?? Promise.resolve(),
+      takePlace:
+        isManual || init.label === undefined || init.weight === 0 || init.isStore === true
+          ? undefined
+          : place => this.#gossip?.take(place) ?? Promise.resolve(),
       membership: () => this.#members,
       network: {
         protocols: requestProtocols(prefix),
@@ -138,7 +168,13 @@ export class Cluster {
       }
     })
     const { view, network, roster } = this.core
-    this.#doorkeeper = new Doorkeeper({ connectionManager: components.connectionManager, events: components.events, registrar: components.registrar, upgrader: components.upgrader, network })
+    this.#doorkeeper = new Doorkeeper({
+      connectionManager: components.connectionManager,
+      events: components.events,
+      registrar: components.registrar,
+      upgrader: components.upgrader,
+      network
+    })
     this.#passage = new Passage({
       protocol: `${prefix}/passage/1.2.0`,
       dialler: this.#dialler,
@@ -155,7 +191,11 @@ export class Cluster {
       registrar: components.registrar,
       records: () => this.#members.records(),
       beforeTelling: peer => this.core.succession.meet(peer.toString()),
-      onRecords: (peer, records) => { if (this.#refused.check(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records) },
+      onRecords: (peer, records) => {
+        if (this.#refused.check(records[0] as MemberRecord) === undefined) {
+          this.#gossip?.learn(peer.toString(), records)
+        }
+      },
       network,
       log
     })
@@ -178,14 +218,31 @@ export class Cluster {
       dial: address => this.admission.lookAgain(address),
       isOpen: () => this.view.isOpen,
       isMember: id => view.has(id),
-      onShared: (address, members) => { this.#warnings.shared(hostAndPort(address), members.map(id => this.#party(id))) },
+      onShared: (address, members) => {
+        this.#warnings.shared(
+          hostAndPort(address),
+          members.map(id => this.#party(id))
+        )
+      },
       clock,
       random: init.random
     })
-    this.known = new KnownPeers({ view, roster, admission: this.admission, isManual: init.membership === 'manual', isConnected: peer => this.isConnected(peer) })
+    this.known = new KnownPeers({
+      view,
+      roster,
+      admission: this.admission,
+      isManual: init.membership === 'manual',
+      isConnected: peer => this.isConnected(peer)
+    })
     if (init.membership === 'manual') {
-      this.#manual = new ManualMembers(record, change => { roster.apply(change) })
-      this.#keptAlive = new KeptAlive({ members: () => view.others(), ping: (id, timeout) => network.ping(id, timeout), clock })
+      this.#manual = new ManualMembers(record, change => {
+        roster.apply(change)
+      })
+      this.#keptAlive = new KeptAlive({
+        members: () => view.others(),
+        ping: (id, timeout) => network.ping(id, timeout),
+        clock
+      })
       return
     }
     const gossip = createGossip({
@@ -201,8 +258,11 @@ export class Cluster {
       view,
       exchange: this.#exchange,
       mayPublish: () => this.core.succession.mayBeAnnounced,
-      isHeard: (author, news) => !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
-      onGivenUp: () => { this.core.givenUp() },
+      isHeard: (author, news) =>
+        !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
+      onGivenUp: () => {
+        this.core.givenUp()
+      },
       onChange: change => {
         roster.apply(change)
         // the connection is useless now, and would be mistaken for a live one if the member came back
@@ -251,7 +311,10 @@ export class Cluster {
     void this.core.updateLease()
   }
 
-  /** Joins the cluster once this node knows where it listens. @returns whether it takes part now; false = it was stopped meanwhile */
+  /**
+   * Joins the cluster once this node knows where it listens.
+   * @returns whether it takes part now; false = it was stopped meanwhile
+   */
   async join (): Promise<boolean> {
     await this.#addresses.known()
     if (!this.#isStarted) return false
@@ -383,7 +446,8 @@ export class Cluster {
 
 // Gives the membership rules their network: gossipsub for news, streams for tables, connections for evidence.
 
-export interface GossipInit extends Omit<MembershipParts, 'transport'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
+export interface GossipInit
+  extends Omit<MembershipParts, 'transport'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
   dialler: Dialler
   network: Network
   view: View
@@ -394,7 +458,18 @@ export interface GossipInit extends Omit<MembershipParts, 'transport'>, Pick<New
   isHeard: (author: string, news: MemberRecord) => boolean
 }
 
-function createGossip ({ dialler, network, view, exchange, pubsub, topic, mayPublish, isHeard, log, ...init }: GossipInit): { membership: Membership, news: NewsTopic } {
+function createGossip ({
+  dialler,
+  network,
+  view,
+  exchange,
+  pubsub,
+  topic,
+  mayPublish,
+  isHeard,
+  log,
+  ...init
+}: GossipInit): { membership: Membership; news: NewsTopic } {
   const news: NewsTopic = new NewsTopic({
     pubsub,
     topic,

@@ -21,7 +21,10 @@ export interface DoorkeeperInit {
 
 export class Doorkeeper {
   readonly #init: DoorkeeperInit
-  /** Connections that have their limits already. The limits outlast a stop of this service alone, and a restart must not apply them twice. */
+  /**
+   * Connections that have their limits already. The limits outlast a stop of this service alone, and a restart must not
+   * apply them twice.
+   */
   readonly #limited = new WeakSet<Connection>()
 
   constructor (init: DoorkeeperInit) {
@@ -42,7 +45,8 @@ export class Doorkeeper {
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
-    // 1. the choice of the multiplexer and what follows it come at once; 2. that cannot be decrypted; 3. the multiplexer never hears of it
+    // 1. the choice of the multiplexer and what follows it come at once; 2. that cannot be decrypted; 3. the
+    //    multiplexer never hears of it
     if (connection.status !== 'open') hangUp(connection, new ConnectionLostError('it closed as it opened'))
     else this.#look(connection, true)
   }
@@ -52,7 +56,9 @@ export class Doorkeeper {
     const { remotePeer } = connection
     // looked up each time: what is known of a peer may be forgotten while its connection lasts
     const peer = (): Peer => network.peer(remotePeer)
-    const others = connectionManager.getConnections(remotePeer).filter(other => other !== connection && other.status === 'open')
+    const others = connectionManager
+      .getConnections(remotePeer)
+      .filter(other => other !== connection && other.status === 'open')
     if (others.length >= MAX_PEER_CONNECTIONS) {
       const err = new ProtocolViolationError(`more than ${MAX_PEER_CONNECTIONS} connections`)
       hangUp(connection, err)

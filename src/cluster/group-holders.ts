@@ -5,19 +5,40 @@ import { ToldTerms, tellTerms } from './group-terms.js'
 import { addTo } from '../util/limits.js'
 import type { GroupTerms } from '../read/peers.js'
 
-/** Characters of a group's tag in a member's record: 24 bits of its name's hash. A member that is taken for a holder by mistake says so when it is asked. */
+/**
+ * Characters of a group's tag in a member's record: 24 bits of its name's hash. A member that is taken for a holder by
+ * mistake says so when it is asked.
+ */
 const TAG_LENGTH = 4
-/** A member with more groups announces none, and is taken to have every group. This many tags take half of the largest record. */
+/**
+ * A member with more groups announces none, and is taken to have every group. This many tags take half of the largest
+ * record.
+ */
 const MAX_TOLD_GROUPS = 1_000
 /** The terms are left out if tags and terms together would be longer than this. */
 const MAX_TOLD_LENGTH = MAX_TOLD_GROUPS * TAG_LENGTH
 
-/** Encodes groups for a member's record, whatever their order; undefined = too many. @param termsOf - their terms, which follow the tags */
-export function tellGroups (names: Iterable<string>, termsOf?: (name: string) => GroupTerms | undefined): string | undefined {
+/**
+ * Encodes groups for a member's record, whatever their order; undefined = too many.
+ * @param termsOf - their terms, which follow the tags
+ */
+export function tellGroups (
+  names: Iterable<string>,
+  termsOf?: (name: string) => GroupTerms | undefined
+): string | undefined {
   const byTag = new Map(Array.from(names, name => [tagOf(name), name]))
   const tags = [...byTag.keys()].sort()
   if (tags.length > MAX_TOLD_GROUPS) return undefined
-  const terms = termsOf === undefined ? '' : tellTerms(tags.flatMap(tag => { const terms = termsOf(byTag.get(tag) as string); return terms === undefined ? [] : [[tag, terms] as const] }), makeTag)
+  const terms =
+    termsOf === undefined
+      ? ''
+      : tellTerms(
+        tags.flatMap(tag => {
+          const terms = termsOf(byTag.get(tag) as string)
+          return terms === undefined ? [] : [[tag, terms] as const]
+        }),
+        makeTag
+      )
   const told = tags.join('')
   return told.length + terms.length > MAX_TOLD_LENGTH ? told : told + terms
 }
@@ -37,18 +58,30 @@ export function makeTag (group: string): string {
 }
 
 function tagsIn (told: string): ReadonlySet<string> {
-  return new Set(Array.from({ length: Math.floor(told.length / TAG_LENGTH) }, (_, i) => told.slice(i * TAG_LENGTH, (i + 1) * TAG_LENGTH)))
+  return new Set(
+    Array.from({ length: Math.floor(told.length / TAG_LENGTH) }, (_, i) =>
+      told.slice(i * TAG_LENGTH, (i + 1) * TAG_LENGTH)
+    )
+  )
 }
 
 export class GroupHolders {
   /** The groups that each member announces. A member that announces nothing is taken to have every group. */
-  readonly #told = new Map<string, { readonly text: string, readonly tags: ReadonlySet<string>, readonly terms: ToldTerms }>()
+  readonly #told = new Map<
+    string,
+    { readonly text: string; readonly tags: ReadonlySet<string>; readonly terms: ToldTerms }
+  >()
+
   /**
-   * By member, groups that it has not announced but is expected to have: it was there when this node began them, and as a rule all
-   * processes begin a group at the same time. The expectation ends when the member announces or denies the group.
+   * By member, groups that it has not announced but is expected to have: it was there when this node began them, and as
+   * a rule all processes begin a group at the same time. The expectation ends when the member announces or denies the
+   * group.
    */
   readonly #expected = new Map<string, Set<string>>()
-  /** By member, groups that this node loads and for which the member answered that it has no value: it has no loader, but does not announce that. */
+  /**
+   * By member, groups that this node loads and for which the member answered that it has no value: it has no loader,
+   * but does not announce that.
+   */
   readonly #idle = new Map<string, Set<string>>()
   /** For each member that announces no groups, the groups that it denied having when it was asked. */
   readonly denied = new Map<string, Set<string>>()
@@ -56,10 +89,15 @@ export class GroupHolders {
   has (member: string, group: string, tag = tagOf(group)): boolean {
     const told = this.#told.get(member)
     if (this.#idle.get(member)?.has(group) === true) return false
-    return told === undefined ? this.denied.get(member)?.has(group) !== true : told.tags.has(tag) || this.#expected.get(member)?.has(group) === true
+    return told === undefined
+      ? this.denied.get(member)?.has(group) !== true
+      : told.tags.has(tag) || this.#expected.get(member)?.has(group) === true
   }
 
-  /** Whether a member may have begun a group a moment ago: its announcement is awaited. False for a member that announces no groups. */
+  /**
+   * Whether a member may have begun a group a moment ago: its announcement is awaited. False for a member that
+   * announces no groups.
+   */
   isAwaited (member: string, group: string): boolean {
     return this.#told.has(member) && this.#expected.get(member)?.has(group) === true
   }
@@ -100,14 +138,21 @@ export class GroupHolders {
     return true
   }
 
-  /** A member that was asked says that it lacks the group. Ignored unless it was only expected to have the group. @returns whether that is news */
+  /**
+   * A member that was asked says that it lacks the group. Ignored unless it was only expected to have the group.
+   * @returns whether that is news
+   */
   deny (member: string, group: string): boolean {
     if (this.#expected.get(member)?.delete(group) !== true) return false
     if (!this.#told.has(member)) addTo(this.denied, member, group)
     return !this.has(member, group)
   }
 
-  /** A member that owns a key of a group that this node loads has answered that there is no value: its keys go to the members that load. @returns whether that is news */
+  /**
+   * A member that owns a key of a group that this node loads has answered that there is no value: its keys go to the
+   * members that load.
+   * @returns whether that is news
+   */
   rest (member: string, group: string): boolean {
     const had = this.has(member, group)
     addTo(this.#idle, member, group)

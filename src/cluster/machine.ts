@@ -9,13 +9,17 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const MACHINE_CHARACTERS = 12
 
 /**
- * Returns the same id in all processes of a machine, in containers or not. It is a hash, which does not reveal the kernel's id.
+ * Returns the same id in all processes of a machine, in containers or not. It is a hash, which does not reveal the
+ * kernel's id.
  *
  * @param read - reads a file as text
  */
 export function thisMachine (read = readSystemFile): string {
   const id = read(BOOT_ID).trim()
-  return createHash('sha256').update(`groupcache machine ${id === '' ? hostname() : id}`).digest('base64url').slice(0, MACHINE_CHARACTERS)
+  return createHash('sha256')
+    .update(`groupcache machine ${id === '' ? hostname() : id}`)
+    .digest('base64url')
+    .slice(0, MACHINE_CHARACTERS)
 }
 
 let labels = 0

@@ -24,12 +24,20 @@ export class NetworkWarnings {
 
   /** This node cannot reach `other`, though `via` can. */
   apart (other: Party, via: Party): void {
-    this.#once('GROUPCACHE_MEMBERS_APART', other.name, `${this.#self} cannot reach ${at(other)}, though ${via.name} can: look for a firewall, a proxy or a route between the two; until then, what they ask each other goes through ${via.name}`)
+    this.#once(
+      'GROUPCACHE_MEMBERS_APART',
+      other.name,
+      `${this.#self} cannot reach ${at(other)}, though ${via.name} can: look for a firewall, a proxy or a route between the two; until then, what they ask each other goes through ${via.name}`
+    )
   }
 
   /** Large packets between this node and a member are lost, and small ones are not. */
   largeLost (other: Party): void {
-    this.#once('GROUPCACHE_LARGE_PACKETS_LOST', other.name, `large packets between ${this.#self} and ${at(other)} are lost, though small ones arrive: look for an MTU that is too large, of an overlay network or a VPN; until then, what either has is loaded elsewhere for the other`)
+    this.#once(
+      'GROUPCACHE_LARGE_PACKETS_LOST',
+      other.name,
+      `large packets between ${this.#self} and ${at(other)} are lost, though small ones arrive: look for an MTU that is too large, of an overlay network or a VPN; until then, what either has is loaded elsewhere for the other`
+    )
   }
 
   /** A peer speaks protocol 1.0 or 1.1. Only the first such peer is named. */
@@ -41,7 +49,11 @@ export class NetworkWarnings {
 
   /** An address leads to any of several members. */
   shared (address: string, members: readonly Party[]): void {
-    this.#once('GROUPCACHE_SHARED_ADDRESS', address, `${address} leads to several members, such as ${members.map(({ name }) => name).join(' and ')}, and it is chance which of them find each other, and when: discover members by addresses of their own, in Kubernetes by a headless service (\`clusterIP: None\`), in docker swarm by \`tasks.NAME\``)
+    this.#once(
+      'GROUPCACHE_SHARED_ADDRESS',
+      address,
+      `${address} leads to several members, such as ${members.map(({ name }) => name).join(' and ')}, and it is chance which of them find each other, and when: discover members by addresses of their own, in Kubernetes by a headless service (\`clusterIP: None\`), in docker swarm by \`tasks.NAME\``
+    )
   }
 
   #once (code: string, about: string, message: string): void {

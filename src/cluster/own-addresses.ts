@@ -74,8 +74,8 @@ export class OwnAddresses {
 }
 
 /**
- * Makes libp2p's `getAddresses` return its last result when the system cannot list the interfaces, which takes a file descriptor.
- * libp2p's services and this one call it in timers and listeners, where an error ends the process.
+ * Makes libp2p's `getAddresses` return its last result when the system cannot list the interfaces, which takes a file
+ * descriptor. libp2p's services and this one call it in timers and listeners, where an error ends the process.
  */
 function keepAddresses (addressManager: GroupcacheComponents['addressManager'], log: Logger): void {
   const getAddresses = addressManager.getAddresses.bind(addressManager)
@@ -87,7 +87,9 @@ function keepAddresses (addressManager: GroupcacheComponents['addressManager'], 
       if (complaint.noteSuccess()) log('this node\'s addresses are known again')
     } catch (err) {
       // the last known addresses are probably still right
-      if (complaint.noteFailure(err)) log.error('the system does not say where this node is reached, what is known stays - %e', err)
+      if (complaint.noteFailure(err)) {
+        log.error('the system does not say where this node is reached, what is known stays - %e', err)
+      }
     }
     return last
   }

@@ -13,7 +13,10 @@ interface Waiter { readonly wanted: number, readonly ifThere: boolean, finish: (
 /** Milliseconds within which members on this machine or network answer a discovery query. */
 const LOOK_AROUND = 1_200
 
-/** Tracks whether this node has asked all discovery sources, and tried every address that they named. After that, it need not wait for members that are not there. */
+/**
+ * Tracks whether this node has asked all discovery sources, and tried every address that they named. After that, it
+ * need not wait for members that are not there.
+ */
 export class Search {
   /** The latest handshake that a discovered peer refused. */
   refusal: Error | undefined
@@ -40,7 +43,8 @@ export class Search {
   begin (hasSources: boolean): void {
     this.stop()
     this.#hasLooked = !hasSources
-    // the timer sets the flag, with no look at the clock: a timer may fire a moment early, and a source may not be asked again for long
+    // the timer sets the flag, with no look at the clock: a timer may fire a moment early, and a source may not be
+    // asked again for long
     this.#timer = this.#clock.setTimeout(() => {
       this.#hasLooked = true
       this.#onOver()
@@ -116,12 +120,17 @@ export class Readiness {
   #late (wanted: number, reason: Error): Error {
     if (reason.name !== 'TimeoutError') return reason
     const pending = this.#names().isPending ? ', and whether another one has this name is not known yet' : ''
-    return Object.assign(new TimeoutError(`${this.#size()} of ${wanted} members were there in time${pending}; DEBUG=groupcache:discovery* shows what the sources of \`discovery\` do`), { cause: reason })
+    return Object.assign(
+      new TimeoutError(
+        `${this.#size()} of ${wanted} members were there in time${pending}; DEBUG=groupcache:discovery* shows what the sources of \`discovery\` do`
+      ),
+      { cause: reason }
+    )
   }
 
   /**
-   * Checks the waiters once the running code has finished: a member table adds one member after the other, and the last one may have this
-   * node's name.
+   * Checks the waiters once the running code has finished: a member table adds one member after the other, and the last
+   * one may have this node's name.
    */
   recheck (): void {
     if (this.#isDue || this.#waiting.size === 0) return
@@ -148,8 +157,9 @@ export class Readiness {
   }
 }
 
-// Finds out whether another live process has had this node's name for longer. The membership cannot tell: after a crash, the next process
-// starts under the name before any member has noticed the death. So this node pings the holder of the name.
+// Finds out whether another live process has had this node's name for longer. The membership cannot tell: after a
+// crash, the next process starts under the name before any member has noticed the death. So this node pings the holder
+// of the name.
 
 export interface NameCheckInit {
   self: string
@@ -215,7 +225,14 @@ export class NameCheck {
       else this.#timer = this.#init.clock.setTimeout(() => { this.check() }, ASKED_AGAIN_AFTER)
       onAnswer(taken)
     }
-    ping(other).then(() => { settle(new NameTakenError({ name, peerId: view.peerId(other) })) }, () => { settle(undefined) })
+    ping(other).then(
+      () => {
+        settle(new NameTakenError({ name, peerId: view.peerId(other) }))
+      },
+      () => {
+        settle(undefined)
+      }
+    )
   }
 
   #cancelNext (): void {

@@ -8,7 +8,33 @@ import { nothingFound } from '../rpc/wire/found-values.js'
 import { Answerers, servedBy } from '../rpc/responder.js'
 import { Network } from '../rpc/network.js'
 import { stringsOf } from '../store/ascii-keys.js'
-import { CATCH_UP, CLAIM, COPY, DAY, DISMISS, ESTABLISHED, EXPIRE, FIGURES, FORGET, FORGET_EXPIRED, GET_MANY, GIVE, HEIR, HELD, HOW_OLD, KEYS, PING, PROBE, REMOVE, SET, SETTLE, STORE, SUCCEED, TAKE_MANY, WAITS } from '../rpc/wire/messages.js'
+import {
+  CATCH_UP,
+  CLAIM,
+  COPY,
+  DAY,
+  DISMISS,
+  ESTABLISHED,
+  EXPIRE,
+  FIGURES,
+  FORGET,
+  FORGET_EXPIRED,
+  GET_MANY,
+  GIVE,
+  HEIR,
+  HELD,
+  HOW_OLD,
+  KEYS,
+  PING,
+  PROBE,
+  REMOVE,
+  SET,
+  SETTLE,
+  STORE,
+  SUCCEED,
+  TAKE_MANY,
+  WAITS
+} from '../rpc/wire/messages.js'
 import { areClientOnly } from './membership/member-record.js'
 import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './readiness.js'
@@ -36,7 +62,10 @@ import type { CacheGroup } from '../read/cache-group.js'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
 const SETTLE_LOOK = 10
-/** The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone" before its patience ends (cluster/membership/reach.ts), or it waits for a lease. */
+/**
+ * The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone"
+ * before its patience ends (cluster/membership/reach.ts), or it waits for a lease.
+ */
 const FORMER_PATIENCE = 200
 
 export interface RingCoreInit extends RosterInit {
@@ -51,8 +80,11 @@ export interface RingCoreInit extends RosterInit {
   /** A leaving member has sent the figures of its last day; see observability/day.ts. */
   onDay?: ((day: Uint8Array) => void) | undefined
   /** Another member reports that a dead member was dismissed: it is not coming back. */
-  onDismiss?: ((member: { name: string, id: string }) => void) | undefined
-  network: Pick<NetworkInit, 'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'>
+  onDismiss?: ((member: { name: string; id: string }) => void) | undefined
+  network: Pick<
+    NetworkInit,
+    'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'
+  >
   /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
   takePlace?: SuccessionInit['take'] | undefined
   /** With manual membership there are no strangers, and no changes to announce. */
@@ -73,8 +105,26 @@ export class RingCore {
 
   constructor (init: RingCoreInit) {
     this.#init = init
-    const { self: { id: self }, clock, random, groups, network: { log } } = init
-    this.roster = new Roster({ ...init, mayLackPlace: init.takePlace !== undefined, onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) }, onRing: () => { this.#onRing() }, onGone: id => { this.#onGone(id) } })
+    const {
+      self: { id: self },
+      clock,
+      random,
+      groups,
+      network: { log }
+    } = init
+    this.roster = new Roster({
+      ...init,
+      mayLackPlace: init.takePlace !== undefined,
+      onMember: (kind, member, hasEnded) => {
+        this.#onMember(kind, member, hasEnded)
+      },
+      onRing: () => {
+        this.#onRing()
+      },
+      onGone: id => {
+        this.#onGone(id)
+      }
+    })
     const { view } = this.roster
     this.network = new Network({
       ...init.network,
@@ -106,7 +156,15 @@ export class RingCore {
     const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
     this.keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
     this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })
-    this.succession = new Succession({ self: init.self, isFlexible: init.takePlace !== undefined, view, network: this.network, take: init.takePlace ?? (async () => {}), clock, log })
+    this.succession = new Succession({
+      self: init.self,
+      isFlexible: init.takePlace !== undefined,
+      view,
+      network: this.network,
+      take: init.takePlace ?? (async () => {}),
+      clock,
+      log
+    })
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
     this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
   }
@@ -115,50 +173,62 @@ export class RingCore {
   #answers (): Answerers {
     const { groups } = this.#init
     const { roster } = this
-    return new Answerers(servedBy(groups, roster.view.denied, (member, group) => { roster.affirm(member, group) }))
-      .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
-      .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
-      .on(STORE, (_peer, { ticket, replacement, hop }) => this.coherence.serveStore(ticket, replacement, hop))
-      .on(FORGET, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
-      .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
-      .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
-      // where answers are traced, each key has a trace of its own
-      .on(GET_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys))
-      .on(TAKE_MANY, (_peer, { group, keys }) => SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys)))
-      .on(CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
-      .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))
-      .on(WAITS, (_peer, { group, key }) => this.#group(group).waitsOf(key))
-      .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).memory.keysFrom(from, prefix))
-      .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
-      .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
-      .on(COPY, (peer, copies) => this.keeper.take(peer, copies, false))
-      .on(GIVE, (peer, copies) => {
-        this.#checkMember(peer)
-        return this.keeper.take(peer, copies, true)
-      })
-      .on(HELD, (peer, { group, ring, most }) => groups.has(group) ? this.#group(group).heldFor(peer, ring, most) : [])
-      .on(PROBE, (_peer, member) => this.#probe(member))
-      .on(ESTABLISHED, (_peer, application) => this.succession.ageFor(application))
-      .on(HEIR, (peer, weight) => {
-        this.#checkMember(peer)
-        return this.succession.inherit(peer, weight)
-      })
-      .on(SUCCEED, (peer, place) => {
-        this.#checkMember(peer)
-        return this.succession.succeed(peer, place)
-      })
-      .on(FIGURES, (_peer, question) => {
-        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
-        return this.#init.figures(question)
-      })
-      .on(DAY, (peer, day) => {
-        this.#checkMember(peer)
-        this.#init.onDay?.(day)
-      })
-      .on(DISMISS, (peer, member) => {
-        this.#checkMember(peer)
-        this.#init.onDismiss?.(member)
-      })
+    return (
+      new Answerers(
+        servedBy(groups, roster.view.denied, (member, group) => {
+          roster.affirm(member, group)
+        })
+      )
+        .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
+        .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
+        .on(STORE, (_peer, { ticket, replacement, hop }) => this.coherence.serveStore(ticket, replacement, hop))
+        .on(FORGET, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
+        .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
+        .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
+        // where answers are traced, each key has a trace of its own
+        .on(GET_MANY, (_peer, { group, keys }) =>
+          SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys)
+        )
+        .on(TAKE_MANY, (_peer, { group, keys }) =>
+          SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys))
+        )
+        .on(CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
+        .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))
+        .on(WAITS, (_peer, { group, key }) => this.#group(group).waitsOf(key))
+        .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).memory.keysFrom(from, prefix))
+        .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
+        .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
+        .on(COPY, (peer, copies) => this.keeper.take(peer, copies, false))
+        .on(GIVE, (peer, copies) => {
+          this.#checkMember(peer)
+          return this.keeper.take(peer, copies, true)
+        })
+        .on(HELD, (peer, { group, ring, most }) =>
+          groups.has(group) ? this.#group(group).heldFor(peer, ring, most) : []
+        )
+        .on(PROBE, (_peer, member) => this.#probe(member))
+        .on(ESTABLISHED, (_peer, application) => this.succession.ageFor(application))
+        .on(HEIR, (peer, weight) => {
+          this.#checkMember(peer)
+          return this.succession.inherit(peer, weight)
+        })
+        .on(SUCCEED, (peer, place) => {
+          this.#checkMember(peer)
+          return this.succession.succeed(peer, place)
+        })
+        .on(FIGURES, (_peer, question) => {
+          if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
+          return this.#init.figures(question)
+        })
+        .on(DAY, (peer, day) => {
+          this.#checkMember(peer)
+          this.#init.onDay?.(day)
+        })
+        .on(DISMISS, (peer, member) => {
+          this.#checkMember(peer)
+          this.#init.onDismiss?.(member)
+        })
+    )
   }
 
   get view (): View {
@@ -170,7 +240,10 @@ export class RingCore {
     return new RingPeers(this, group)
   }
 
-  /** This node begins a group, which is among `groups` already. It takes its keys over from members that have it, as one that joins does. */
+  /**
+   * This node begins a group, which is among `groups` already. It takes its keys over from members that have it, as one
+   * that joins does.
+   */
   begin (group: string): void {
     this.roster.begin(group)
     this.coherence.onRingChange()
@@ -181,7 +254,11 @@ export class RingCore {
     const { groups, clock } = this.#init
     const end = clock.now() + SETTLE_PATIENCE
     // a group asks the members when it is looked at, so look at all of them
-    while (this.view.isOpen && clock.now() < end && Array.from(groups.values(), ({ isSettled }) => isSettled).includes(false)) await pause(clock, SETTLE_LOOK)
+    while (
+      this.view.isOpen &&
+      clock.now() < end &&
+      Array.from(groups.values(), ({ isSettled }) => isSettled).includes(false)
+    ) { await pause(clock, SETTLE_LOOK) }
   }
 
   /** From now on gets are answered. */
@@ -230,21 +307,29 @@ export class RingCore {
     if (kind === 'join') {
       this.coherence.onJoin(member.peerId.toString())
       // this node may serve values whose keys go to the new member only while it is in contact with that member
-      void this.network.peer(member.peerId).touch().then(() => { for (const { memory } of this.#init.groups.values()) memory.inTouch() })
+      void this.network
+        .peer(member.peerId)
+        .touch()
+        .then(() => {
+          for (const { memory } of this.#init.groups.values()) memory.inTouch()
+        })
     } else this.#lose(member.peerId.toString(), hasEnded ? 'ended' : kind)
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }
 
   /**
-   * Ends the streams of a lost member, which is told of no removals from now on. If they stayed open: 1. it is taken for dead,
-   * being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. A member that leaves may be asked once
-   * more, for it loads what it was asked for; a get that waits for a member that was given up goes elsewhere.
+   * Ends the streams of a lost member, which is told of no removals from now on. If they stayed open: 1. it is taken
+   * for dead, being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. A
+   * member that leaves may be asked once more, for it loads what it was asked for; a get that waits for a member that
+   * was given up goes elsewhere.
    *
-   * @param how - if it has left, or its process has ended, gets need not wait until the other members have given it up, too
+   * @param how - if it has left, or its process has ended, gets need not wait until the other members have given it up,
+   * too
    */
   #lose (id: string, how: 'leave' | 'ended' | 'fail'): void {
-    const reason = how === 'fail' ? new PeerUnreachableError(id, 'it was given up') : new ConnectionLostError('it left the ring')
+    const reason =
+      how === 'fail' ? new PeerUnreachableError(id, 'it was given up') : new ConnectionLostError('it left the ring')
     if (how === 'ended') this.network.peer(id).ended(reason)
     else this.network.peer(id).endStreams(reason)
     this.coherence.onLost(id)
@@ -282,8 +367,10 @@ export class RingCore {
   }
 
   /**
-   * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and starts again with its id and address; 2. the asker has
-   * heard of neither, and a firewall refuses it; 3. the asker would take it for dead, and finish a removal without it. This node misses a process that takes longer than FORMER_PATIENCE to connect.
+   * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and
+   * starts again with its id and address; 2. the asker has heard of neither, and a firewall refuses it; 3. the asker
+   * would take it for dead, and finish a removal without it. This node misses a process that takes longer than
+   * FORMER_PATIENCE to connect.
    */
   async #probe (id: string): Promise<Probed> {
     const { network: { dialler }, probeTimeout } = this.#init
@@ -301,8 +388,9 @@ export class RingCore {
   }
 }
 
-// How a member leaves. If it has an heir, a member that will take its place, it sends the heir its values first, so that no get waits for a process that has just started. Then the member says that it owns nothing any more, and
-// hands over what is left while it goes on answering. Then it says goodbye.
+// How a member leaves. If it has an heir, a member that will take its place, it sends the heir its values first, so
+// that no get waits for a process that has just started. Then the member says that it owns nothing any more, and hands
+// over what is left while it goes on answering. Then it says goodbye.
 
 export interface Departing {
   membership: Membership
@@ -310,14 +398,24 @@ export interface Departing {
   clock: Clock
 }
 
-/** The heir's share of the hand-over's time: if the heir hangs, the rest is left to send the other members the most recently used values. */
+/**
+ * The heir's share of the hand-over's time: if the heir hangs, the rest is left to send the other members the most
+ * recently used values.
+ */
 const HEIR_SHARE = 3 / 4
 
-/** Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it. */
-export async function handOver ({ membership, core: { succession, replicator }, clock }: Departing, limits: HandOverLimits): Promise<void> {
+/**
+ * Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it.
+ */
+export async function handOver (
+  { membership, core: { succession, replicator }, clock }: Departing,
+  limits: HandOverLimits
+): Promise<void> {
   const end = clock.now() + limits.timeout
   const heir = await within(clock, LEAVE_TIMEOUT, succession.findHeir(), () => undefined)
-  if (heir !== undefined && limits.timeout > 0) await replicator.bequeath(heir, { ...limits, timeout: HEIR_SHARE * limits.timeout })
+  if (heir !== undefined && limits.timeout > 0) {
+    await replicator.bequeath(heir, { ...limits, timeout: HEIR_SHARE * limits.timeout })
+  }
   await succession.handOn(heir)
   if (limits.timeout === 0 || !replicator.hasSomething) return
   await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
@@ -326,10 +424,19 @@ export async function handOver ({ membership, core: { succession, replicator }, 
 }
 
 /**
- * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value of another owner. Otherwise: 1. it says goodbye; 2. an
- * owner loses their connection, and takes that for its end; 3. the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
+ * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value
+ * of another owner. Otherwise: 1. it says goodbye; 2. an owner loses their connection, and takes that for its end; 3.
+ * the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
  */
-export async function sayGoodbye ({ membership, core, clock }: { membership: Membership, core: RingCore, clock: Clock }): Promise<void> {
+export async function sayGoodbye ({
+  membership,
+  core,
+  clock
+}: {
+  membership: Membership
+  core: RingCore
+  clock: Clock
+}): Promise<void> {
   core.coherence.standing.leasedFrom = Infinity
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
@@ -443,7 +550,13 @@ class RingPeers implements Peers {
     return this.#core.roster.past.formerOwner(key, id, this.#group)
   }
 
-  takeOverCheck ({ id, since }: FormerOwner, group: string, key: string, timeout: number, tags?: readonly string[]): ReturnType<Peers['takeOverCheck']> {
+  takeOverCheck (
+    { id, since }: FormerOwner,
+    group: string,
+    key: string,
+    timeout: number,
+    tags?: readonly string[]
+  ): ReturnType<Peers['takeOverCheck']> {
     const { coherence } = this.#core
     coherence.catchUp.onTakeOver()
     return coherence.takeOverCheck.of(id, group, key, since, timeout, tags)

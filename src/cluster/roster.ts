@@ -19,7 +19,10 @@ export interface RosterInit {
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
-  /** A member has left or died. Called after the ring has changed, and also if it has not: a member that stops cleanly owns no keys by then. */
+  /**
+   * A member has left or died. Called after the ring has changed, and also if it has not: a member that stops cleanly
+   * owns no keys by then.
+   */
   onGone?: (id: string) => void
   /** This node is a store, which has every group; see store-groups.ts. @default false */
   isStore?: boolean | undefined
@@ -47,7 +50,13 @@ export class Roster {
   constructor (init: RosterInit) {
     const { groups, isOther } = init
     this.#init = init
-    this.view = new View(init.self.id, { isStore: init.isStore === true, onlyAsks: init.self.weight === 0 || init.mayLackPlace === true, hasGroup: name => groups.has(name), termsOf: name => groups.get(name)?.terms, isOther })
+    this.view = new View(init.self.id, {
+      isStore: init.isStore === true,
+      onlyAsks: init.self.weight === 0 || init.mayLackPlace === true,
+      hasGroup: name => groups.has(name),
+      termsOf: name => groups.get(name)?.terms,
+      isOther
+    })
     this.view.put(init.self)
     this.past = new PastRings({
       self: init.self.id,
@@ -101,12 +110,18 @@ export class Roster {
     this.past.begin(group)
   }
 
-  /** A member says that it lacks one of this node's groups. If it was only expected to have the group, its keys fall to the others. */
+  /**
+   * A member says that it lacks one of this node's groups. If it was only expected to have the group, its keys fall to
+   * the others.
+   */
   deny (member: string, group: string): void {
     if (this.view.deny(member, group)) this.#ringChanged()
   }
 
-  /** A member has answered that it has neither the value nor a loader: its keys of the group fall to the members that load. */
+  /**
+   * A member has answered that it has neither the value nor a loader: its keys of the group fall to the members that
+   * load.
+   */
   rest (member: string, group: string): void {
     if (this.view.rest(member, group)) this.#ringChanged()
   }
@@ -116,7 +131,10 @@ export class Roster {
     if (this.view.affirm(member, group)) this.#ringChanged()
   }
 
-  /** Call when a member's group turns out to be a different group from this node's of that name, or when a group of this node gets other settings. */
+  /**
+   * Call when a member's group turns out to be a different group from this node's of that name, or when a group of this
+   * node gets other settings.
+   */
   groupsDiffer (): void {
     this.view.forgetGroupRings()
     this.#ringChanged()
@@ -132,7 +150,10 @@ export class Roster {
     rightAfter(() => { if (!this.view.has(id)) this.#init.onGone?.(id) })
   }
 
-  /** Reports all changes of a tick at once: each report makes the groups scan their memory, and one member table may bring many changes. */
+  /**
+   * Reports all changes of a tick at once: each report makes the groups scan their memory, and one member table may
+   * bring many changes.
+   */
   #ringChanged (): void {
     if (this.#isRingChanging) return
     this.#isRingChanging = true
@@ -142,7 +163,11 @@ export class Roster {
       const before = new Map(Array.from(groups.keys(), name => [name, this.past.markOf(name)]))
       this.past.changed()
       // a member that joins begins its groups a moment later: until then the others own what they did
-      for (const [name, group] of groups) if (!this.past.isStarted || this.past.markOf(name) !== before.get(name)) group.onRingChange(this.past.keepsKeys(name))
+      for (const [name, group] of groups) {
+        if (!this.past.isStarted || this.past.markOf(name) !== before.get(name)) {
+          group.onRingChange(this.past.keepsKeys(name))
+        }
+      }
       onRing()
     })
   }

@@ -1,5 +1,6 @@
-// Addresses that lead to any of several members: a Kubernetes service that is not headless, a load balancer. Two members whose first connections led back to
-// themselves would stay alone for ever, and four that met in pairs would stay two clusters. So such an address is dialled again now and then.
+// Addresses that lead to any of several members: a Kubernetes service that is not headless, a load balancer. Two
+// members whose first connections led back to themselves would stay alone for ever, and four that met in pairs would
+// stay two clusters. So such an address is dialled again now and then.
 
 import { putLast } from '../util/limits.js'
 import type { Clock, Timer } from '../util/clock.js'
@@ -48,7 +49,12 @@ export class SharedAddresses {
     let entry = this.#entries.get(text)
     if (entry === undefined) {
       if (this.#entries.size >= MAX_ADDRESSES) return
-      putLast(this.#entries, text, entry = { answered: new Set(), pause: FIRST_PAUSE, failures: 0, timer: undefined }, MAX_ADDRESSES)
+      putLast(
+        this.#entries,
+        text,
+        (entry = { answered: new Set(), pause: FIRST_PAUSE, failures: 0, timer: undefined }),
+        MAX_ADDRESSES
+      )
     }
     entry.failures = 0
     if (entry.answered.size < 2) {

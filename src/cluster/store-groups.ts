@@ -1,4 +1,5 @@
-// The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So it needs no code for any of them.
+// The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So
+// it needs no code for any of them.
 
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
@@ -26,13 +27,28 @@ export class Groups<G> extends Map<string, G> {
   }
 }
 
-/** A store's settings of a group. @param terms - those of a member that loads it; undefined = none has announced any yet @param before - the store's settings until now */
+/**
+ * A store's settings of a group.
+ * @param terms - those of a member that loads it; undefined = none has announced any yet
+ * @param before - the store's settings until now
+ */
 export function storeSettings (terms: GroupTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
   const { ttl = Infinity, staleWhileRevalidate = 0, staleIfError = 0, copies = 1, format, loadTimeout } = terms ?? {}
   // 'by value' stands for a function of the loading members, which the store does not have
   const of = (time: number | 'by value'): number => time === 'by value' ? 0 : time
-  const isExpected = (name: string): boolean => format === undefined || format === (name === DEFAULT_FORMAT ? DEFAULT_FORMAT : makeTag(name))
+  const isExpected = (name: string): boolean =>
+    format === undefined || format === (name === DEFAULT_FORMAT ? DEFAULT_FORMAT : makeTag(name))
   const codec = before?.codec
   const isSame = codec instanceof AnyCodec && codec.fits(isExpected)
-  return { ...groupSettings<unknown>({ ttl, staleWhileRevalidate: of(staleWhileRevalidate), staleIfError: of(staleIfError), copies, loadTimeout }), maxBytes: Infinity, codec: isSame ? codec : new AnyCodec(isExpected) }
+  return {
+    ...groupSettings<unknown>({
+      ttl,
+      staleWhileRevalidate: of(staleWhileRevalidate),
+      staleIfError: of(staleIfError),
+      copies,
+      loadTimeout
+    }),
+    maxBytes: Infinity,
+    codec: isSame ? codec : new AnyCodec(isExpected)
+  }
 }

@@ -79,7 +79,10 @@ export class Announcer {
     return false
   }
 
-  /** Tells a peer, and retries, because a stream may just have broken. A dead peer counts as having confirmed, but is tried first: it may have restarted since it was found dead. */
+  /**
+   * Tells a peer, and retries, because a stream may just have broken. A dead peer counts as having confirmed, but is
+   * tried first: it may have restarted since it was found dead.
+   */
   async #confirmation (id: string, ticket: Ticket, removal: Removal): Promise<boolean> {
     const { network, clock, log } = this.#init
     const start = clock.now()
@@ -96,13 +99,20 @@ export class Announcer {
     }
   }
 
-  /** Waits for `told` as long as the member is in touch, INVALIDATION_TIMEOUT at most. @returns undefined when the wait ends first */
+  /**
+   * Waits for `told` as long as the member is in touch, INVALIDATION_TIMEOUT at most.
+   * @returns undefined when the wait ends first
+   */
   async #whileInTouch (id: string, start: number, told: Promise<boolean>): Promise<boolean | undefined> {
     const { network, clock } = this.#init
     for (;;) {
       const now = clock.now()
-      // the member gets MAX_STANDSTILL, as connecting may take time; a member that is frozen for longer asks what it missed before it answers anything
-      const patience = now < start + MAX_STANDSTILL ? start + MAX_STANDSTILL : Math.max(this.#leaseEnd(id), network.peer(id).lease?.until ?? -Infinity)
+      // the member gets MAX_STANDSTILL, as connecting may take time; a member that is frozen for longer asks what it
+      // missed before it answers anything
+      const patience =
+        now < start + MAX_STANDSTILL
+          ? start + MAX_STANDSTILL
+          : Math.max(this.#leaseEnd(id), network.peer(id).lease?.until ?? -Infinity)
       const left = Math.min(start + INVALIDATION_TIMEOUT, patience) - now
       if (left <= 0) return undefined
       const outcome = await within(clock, left, told, () => undefined)
@@ -111,9 +121,10 @@ export class Announcer {
   }
 
   /**
-   * Returns when the member's copies expire by themselves, including copies that this node does not know of: 1. the owner
-   * grants a lease; 2. the owner dies, and this node owns the key; 3. the holder, in touch with the dead owner until then,
-   * is cut off from this node. Its copy lives for one lease after step 2. The lost owner itself holds no such copies.
+   * Returns when the member's copies expire by themselves, including copies that this node does not know of: 1. the
+   * owner grants a lease; 2. the owner dies, and this node owns the key; 3. the holder, in touch with the dead owner
+   * until then, is cut off from this node. Its copy lives for one lease after step 2. The lost owner itself holds no
+   * such copies.
    */
   #leaseEnd (id: string): number {
     const changedAt = this.#lost === id ? this.#otherChangeAt : this.#ringChangedAt

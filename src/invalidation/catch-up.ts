@@ -2,7 +2,15 @@
 // any of the peer's gets: after a partition, after a freeze, and when the two first meet.
 
 import { pause, within } from '../util/clock.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, MISSED_MARGIN, REJOIN_TIME, REMOVALS_KEPT_FOR } from '../util/constants.js'
+import {
+  CATCH_UP_TIMEOUT,
+  LEASE,
+  MAX_MEMBERS,
+  MAX_STANDSTILL,
+  MISSED_MARGIN,
+  REJOIN_TIME,
+  REMOVALS_KEPT_FOR
+} from '../util/constants.js'
 import { ConnectionLostError, PeerUnreachableError } from '../api/errors.js'
 import { CATCH_UP, PING } from '../rpc/wire/messages.js'
 import type { Clock } from '../util/clock.js'
@@ -65,7 +73,10 @@ export class CatchUp {
     this.#told.clear()
   }
 
-  /** Notes that this node holds values that are `elapsed` milliseconds old. Members that it meets from now on are asked for the removals since then. */
+  /**
+   * Notes that this node holds values that are `elapsed` milliseconds old. Members that it meets from now on are asked
+   * for the removals since then.
+   */
   holdSince (elapsed: number): void {
     this.#startedAt = Math.min(this.#startedAt, this.#init.clock.now() - elapsed)
   }
@@ -87,8 +98,16 @@ export class CatchUp {
     const underWay = this.#underWay.get(id)
     if (underWay !== undefined) return underWay
     this.#told.delete(id)
-    const asked = this.#isLateCompanion(id) ? this.#withLateCompanion(id) : this.after(id, this.#init.clock.now() - this.#knownUntil(id))
-    const work = asked.then(() => { this.#told.add(id) }).finally(() => { this.#underWay.delete(id) })
+    const asked = this.#isLateCompanion(id)
+      ? this.#withLateCompanion(id)
+      : this.after(id, this.#init.clock.now() - this.#knownUntil(id))
+    const work = asked
+      .then(() => {
+        this.#told.add(id)
+      })
+      .finally(() => {
+        this.#underWay.delete(id)
+      })
     this.#underWay.set(id, work)
     return work
   }
@@ -98,7 +117,10 @@ export class CatchUp {
     return ids.every(id => this.#told.has(id))
   }
 
-  /** Whether a peer has told this node what it missed, and was in touch lately. Such a peer waits MAX_STANDSTILL for this node before it completes a removal without it. */
+  /**
+   * Whether a peer has told this node what it missed, and was in touch lately. Such a peer waits MAX_STANDSTILL for
+   * this node before it completes a removal without it.
+   */
   isUpToDateWith (id: string): boolean {
     const { network, clock } = this.#init
     return this.#told.has(id) && clock.now() < (network.peer(id).lastContact ?? -Infinity) + MAX_STANDSTILL / 2
@@ -118,27 +140,36 @@ export class CatchUp {
   #knownUntil (id: string): number {
     const now = this.#init.clock.now()
     const contactAt = this.#init.network.peer(id).lastContact ?? -Infinity
-    const at = contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - ALL_REMEMBERED
+    const at =
+      contactAt >= this.#startedAt ? contactAt : this.#isCompanion(id, now) ? this.#startedAt : now - ALL_REMEMBERED
     return Math.max(at, this.droppedAt)
   }
 
   /**
-   * Whether a peer belongs to the cluster that this node joined, and so has told its removals to the members whose values this node takes over. Any other peer is asked for
-   * all that it remembers: 1. A and B are apart; 2. B removes a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B.
+   * Whether a peer belongs to the cluster that this node joined, and so has told its removals to the members whose
+   * values this node takes over. Any other peer is asked for all that it remembers: 1. A and B are apart; 2. B removes
+   * a key; 3. this node starts beside A, and takes over what A still has; 4. it meets B.
    */
   #isCompanion (id: string, now: number): boolean {
     return now < (this.#firstMetAt ?? now) + COMPANY || this.#companions.has(id)
   }
 
-  /** Whether this node meets a companion for the first time, and had taken over values before anybody named it. That peer may be B, a second after a partition. */
+  /**
+   * Whether this node meets a companion for the first time, and had taken over values before anybody named it. That
+   * peer may be B, a second after a partition.
+   */
   #isLateCompanion (id: string): boolean {
     if (this.#knownAtTakeOver?.has(id) !== false || this.droppedAt > this.#startedAt) return false
-    return (this.#init.network.peer(id).lastContact ?? -Infinity) < this.#startedAt && this.#isCompanion(id, this.#init.clock.now())
+    return (
+      (this.#init.network.peer(id).lastContact ?? -Infinity) < this.#startedAt &&
+      this.#isCompanion(id, this.#init.clock.now())
+    )
   }
 
   /**
-   * Asks for all that the peer remembers. If that is too little, this node drops its values and goes on as if it had just met the cluster: 1. two new processes find each
-   * other first, and pass a value; 2. they meet members whose logs are full; 3. after {@link dropAll} they would refuse the values that those members hand over.
+   * Asks for all that the peer remembers. If that is too little, this node drops its values and goes on as if it had
+   * just met the cluster: 1. two new processes find each other first, and pass a value; 2. they meet members whose logs
+   * are full; 3. after {@link dropAll} they would refuse the values that those members hand over.
    */
   async #withLateCompanion (id: string): Promise<void> {
     const { clock, learn } = this.#init
@@ -178,7 +209,8 @@ export class CatchUp {
     const { clock } = this.#init
     const missed = await this.#ask(id, elapsed, timeout)
     if (missed === 'all') {
-      // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was told of every removal since
+      // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was told
+      // of every removal since
       if (Math.max(elapsed, clock.now() - this.droppedAt) < MAX_STANDSTILL) return
       this.dropAll()
       // later catch-ups start here; otherwise each would get 'all' again
@@ -224,8 +256,8 @@ export interface ReunionInit {
 type Outcome = 'told' | 'gone' | 'unreachable'
 
 /**
- * Catches up when this process was frozen, when the others had given it up, or when a lost member is back. Meanwhile this process answers
- * nothing from memory. It drops everything if nobody can tell it what it missed.
+ * Catches up when this process was frozen, when the others had given it up, or when a lost member is back. Meanwhile
+ * this process answers nothing from memory. It drops everything if nobody can tell it what it missed.
  */
 export class Reunion {
   readonly #init: ReunionInit
@@ -262,7 +294,11 @@ export class Reunion {
     await this.#askEach(ring.others(), id => catchUp.with(id))
   }
 
-  /** Catches up with a member that is back. @param onlyAsks - the member owns no keys: if it cannot be asked, this node drops nothing, as if it were still away, and catches up before answering it */
+  /**
+   * Catches up with a member that is back.
+   * @param onlyAsks - the member owns no keys: if it cannot be asked, this node drops nothing, as if it were still
+   * away, and catches up before answering it
+   */
   async with (id: string, onlyAsks = false): Promise<void> {
     // if the member is gone, the removals that only it knew of are lost with it
     if (await this.#isCaughtUpWith(id) || this.#init.network.peer(id).isGone) return
@@ -271,8 +307,9 @@ export class Reunion {
   }
 
   /**
-   * Drops everything if a member cannot be asked, or if all members are gone: 1. this process is frozen; 2. new members join, and remove values that it
-   * holds; 3. all members that it knew stop; 4. it wakes, and has not met the new members yet.
+   * Drops everything if a member cannot be asked, or if all members are gone: 1. this process is frozen; 2. new members
+   * join, and remove values that it holds; 3. all members that it knew stop; 4. it wakes, and has not met the new
+   * members yet.
    */
   async #askEach (ids: readonly string[], ask: (id: string) => Promise<void>): Promise<void> {
     const outcomes = await Promise.all(ids.map(id => this.#ask(id, ask)))
@@ -293,8 +330,9 @@ export class Reunion {
   }
 
   /**
-   * Pings a member for REJOIN_TIME: 1. the member gives this process up while it is frozen; 2. this process wakes, and asks what it missed; 3. a key is removed
-   * before that member has it on its ring again. The pings get this process told, like any peer that was in touch within the last lease.
+   * Pings a member for REJOIN_TIME: 1. the member gives this process up while it is frozen; 2. this process wakes, and
+   * asks what it missed; 3. a key is removed before that member has it on its ring again. The pings get this process
+   * told, like any peer that was in touch within the last lease.
    */
   async #stayInTouchWith (id: string): Promise<void> {
     const { network, clock, log } = this.#init
@@ -310,8 +348,8 @@ export class Reunion {
   }
 
   /**
-   * Retries until the member answers or leaves, which may take a while. Values that this node takes from other members meanwhile may be
-   * old, if those members have not caught up either.
+   * Retries until the member answers or leaves, which may take a while. Values that this node takes from other members
+   * meanwhile may be old, if those members have not caught up either.
    */
   async #keepCatchingUpWith (id: string): Promise<void> {
     do {

@@ -25,7 +25,10 @@ import type { RemoverInit } from './remover.js'
 
 /** Milliseconds to wait before asking members again that have not told this node what it missed. */
 const RETRY_PAUSE = 200
-/** Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the time, and may be frozen again already. */
+/**
+ * Milliseconds that gets wait for a returning member of weight 0. Short, because serverless functions wake all the
+ * time, and may be frozen again already.
+ */
 const ASKER_PATIENCE = 300
 
 export interface CoherenceInit
@@ -63,13 +66,14 @@ export class Coherence {
   readonly #lost = new Map<string, true>()
   #isRunning = false
   /**
-   * When this process last woke. The log does not age for a while after that: 1. this process logs a removal, and is frozen for an hour; 2. it wakes, logs another removal, and
-   * forgets the first; 3. a member asks what it missed in that hour and some seconds before; 4. this process cannot say, and that member drops everything.
+   * When this process last woke. The log does not age for a while after that: 1. this process logs a removal, and is
+   * frozen for an hour; 2. it wakes, logs another removal, and forgets the first; 3. a member asks what it missed in
+   * that hour and some seconds before; 4. this process cannot say, and that member drops everything.
    */
   #wokenAt = -Infinity
   /**
-   * A reject function for each removal under way. Stopping the node calls them, because those removals may not be complete. One shared promise
-   * would leak: it would keep a reaction for each removal for as long as the node runs.
+   * A reject function for each removal under way. Stopping the node calls them, because those removals may not be
+   * complete. One shared promise would leak: it would keep a reaction for each removal for as long as the node runs.
    */
   readonly #underWay = new Set<(err: Error) => void>()
   #stoppedWith: Error | undefined
@@ -135,7 +139,11 @@ export class Coherence {
     await this.#until(signal, removal, isOver => this.#remover.remove(removal, isOver))
   }
 
-  /** Like {@link remove}, but stores a new value. @param wait - 'owner' = wait only for the owner, not for the other members @throws OwnerUnreachableError */
+  /**
+   * Like {@link remove}, but stores a new value.
+   * @param wait - 'owner' = wait only for the owner, not for the other members
+   * @throws OwnerUnreachableError
+   */
   async set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
     const removal: Removal = { kind: 'keys', group: replacement.group, keys: [replacement.key] }
     await this.#until(signal, removal, isOver => this.#remover.set(replacement, wait, isOver))
@@ -151,7 +159,10 @@ export class Coherence {
     await this.#unlessOverdue(ticket, replacement, hop, () => this.coordinator.store(ticket, replacement, hop))
   }
 
-  /** Runs `store`. A member that was frozen catches up first, and only removes the key if it was set or removed meanwhile, or if nobody can say: the value may be old. */
+  /**
+   * Runs `store`. A member that was frozen catches up first, and only removes the key if it was set or removed
+   * meanwhile, or if nobody can say: the value may be old.
+   */
   #unlessOverdue<T> (ticket: Ticket, replacement: Replacement, hop: Hop, store: () => Promise<T>): Promise<T | number> {
     const { drops } = this.catchUp
     const { group, key, tags } = replacement
@@ -173,12 +184,18 @@ export class Coherence {
     return { ...heard, completeFor: Math.min(heard.completeFor, this.#init.clock.now() - this.catchUp.droppedAt) }
   }
 
-  /** Catches up with a peer that begins to ask. This node answers the peer once this resolves, and not at all if it rejects. */
+  /**
+   * Catches up with a peer that begins to ask. This node answers the peer once this resolves, and not at all if it
+   * rejects.
+   */
   onPeer (id: string): Promise<void> {
     return this.catchUp.with(id)
   }
 
-  /** Asks a member for the removals of the last `elapsed` milliseconds, and applies them. @returns false = the member does not remember them all; undefined = it does not answer */
+  /**
+   * Asks a member for the removals of the last `elapsed` milliseconds, and applies them.
+   * @returns false = the member does not remember them all; undefined = it does not answer
+   */
   async hearFrom (id: string, elapsed: number, timeout = TAKE_OVER_TIMEOUT): Promise<boolean | undefined> {
     const { network, clock, log } = this.#init
     try {
@@ -194,7 +211,8 @@ export class Coherence {
   }
 
   /**
-   * Whether each member has told this node what it missed. Until then this node takes nothing over: 1. a key is set; 2. this node joins, and the owner brings it the new value;
+   * Whether each member has told this node what it missed. Until then this node takes nothing over: 1. a key is set; 2.
+   * this node joins, and the owner brings it the new value;
    * 3. another member reports that set as a missed removal, and this node forgets the value.
    */
   get isToldAll (): boolean {
@@ -207,7 +225,10 @@ export class Coherence {
     if (!this.isToldAll) await within(clock, TAKE_OVER_TIMEOUT, this.catchUp.hear(ring.others()), () => {})
   }
 
-  /** Resolves when all members have told this node what it missed. @returns false = some did not within {@link LEASE}, or the node has stopped */
+  /**
+   * Resolves when all members have told this node what it missed.
+   * @returns false = some did not within {@link LEASE}, or the node has stopped
+   */
   async mayTakeOver (): Promise<boolean> {
     const { clock } = this.#init
     const end = clock.now() + LEASE
@@ -252,14 +273,19 @@ export class Coherence {
   }
 
   /**
-   * 1. This process is starved of CPU: its event loop turns, but it answers the others too late; 2. they give it up, and remove values that it
-   * still holds; 3. it hears of step 2, and contradicts. From just before that, it answers nothing from memory until it knows what it missed.
+   * 1. This process is starved of CPU: its event loop turns, but it answers the others too late; 2. they give it up,
+   *    and remove values that it
+   * still holds; 3. it hears of step 2, and contradicts. From just before that, it answers nothing from memory until it
+   * knows what it missed.
    */
   onGivenUp (): void {
     if (this.#isRunning) void this.standing.suspendFor(() => this.#reunion.afterGivenUp())
   }
 
-  /** Catches up before `work` if needed: 1. this process was frozen, and the others gave it up; 2. it would use its old ring to remove keys that others own now. */
+  /**
+   * Catches up before `work` if needed: 1. this process was frozen, and the others gave it up; 2. it would use its old
+   * ring to remove keys that others own now.
+   */
   async #inGoodStanding<T> (work: () => Promise<T>): Promise<T> {
     if (this.#init.clock.now() >= this.standing.until) await this.standing.regain()
     return work()
@@ -274,7 +300,11 @@ export class Coherence {
     return !onlyAsks(ring.self) || ring.others().some(id => !onlyAsks(id) && !network.peer(id).isGone)
   }
 
-  async #until (signal: AbortSignal | undefined, removal: Removal, work: (isOver: () => boolean) => Promise<void>): Promise<void> {
+  async #until (
+    signal: AbortSignal | undefined,
+    removal: Removal,
+    work: (isOver: () => boolean) => Promise<void>
+  ): Promise<void> {
     const wasInReach = this.#reachesKeeper
     let isOver = false
     const ended = Promise.withResolvers<never>()

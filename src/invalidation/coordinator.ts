@@ -57,8 +57,8 @@ export class Coordinator {
   }
 
   /**
-   * Notes the removals under way as later than the ring change: 1. this member forgets a key; 2. it becomes the key's owner, and asks the former
-   * owner for the value; 3. only then does the former owner forget.
+   * Notes the removals under way as later than the ring change: 1. this member forgets a key; 2. it becomes the key's
+   * owner, and asks the former owner for the value; 3. only then does the former owner forget.
    */
   onRingChange (): void {
     const { recent, clock } = this.#init
@@ -102,11 +102,15 @@ export class Coordinator {
     if (this.#isOverdue(ticket, replacement)) return this.remove(ticket, removal, hop)
     const owner = ring.owner(key, name)
     if (hop === 'owner' && owner !== undefined && owner !== ring.self) {
-      return network.peer(owner).call(SET, { ticket, replacement, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT }).then(() => 0)
+      return network
+        .peer(owner)
+        .call(SET, { ticket, replacement, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT })
+        .then(() => 0)
     }
     const holder = group(name)
     return this.#once(ticket, this.#coordinate(ticket, removal, () => {
-      // 1. the owner tells this member, which forgets; 2. the owner dies, and this member begins to load; 3. this member is to store the value in the owner's place
+      // 1. the owner tells this member, which forgets; 2. the owner dies, and this member begins to load; 3. this
+      //    member is to store the value in the owner's place
       if (this.#tickets.has(ticket)) holder.forget(removal)
       holder.store(replacement)
       const copying = holder.copied(key)?.finally(() => { this.#copying.delete(ticket) })
@@ -115,7 +119,10 @@ export class Coordinator {
     }), 'replacement')
   }
 
-  /** Like {@link set}, but resolves once the value and its second copy are stored. The caller follows up with a removal, and learns the outcome from that. */
+  /**
+   * Like {@link set}, but resolves once the value and its second copy are stored. The caller follows up with a removal,
+   * and learns the outcome from that.
+   */
   async store (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<void> {
     const told = this.set(ticket, replacement, hop)
     if (this.#tickets.part(ticket) === 'replacement') {
@@ -129,10 +136,21 @@ export class Coordinator {
   async forget (from: string, ticket: Ticket, removal: Removal): Promise<void> {
     const { announcer } = this.#init
     const others = this.#answerers(removal, from)
-    if (this.#tickets.part(ticket) !== 'replacement') this.#forgetHere(ticket, removal, others === undefined ? 'members and holders' : 'members')
-    // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is told a second time waits for nobody
+    if (this.#tickets.part(ticket) !== 'replacement') {
+      this.#forgetHere(ticket, removal, others === undefined ? 'members and holders' : 'members')
+    }
+    // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is told a
+    // second time waits for nobody
     if (this.#tickets.has(ticket)) return
-    const work = this.#noting(ticket, removal, () => others === undefined ? this.#tellAll(ticket, removal, from) : announcer.tell(others, ticket, removal).then(() => 0), from)
+    const work = this.#noting(
+      ticket,
+      removal,
+      () =>
+        others === undefined
+          ? this.#tellAll(ticket, removal, from)
+          : announcer.tell(others, ticket, removal).then(() => 0),
+      from
+    )
     this.#tickets.add(ticket, work)
     await work
   }
@@ -165,44 +183,62 @@ export class Coordinator {
     if (ofAll.length > 0) for (const id of ring.others()) if (id !== from) void this.#tellUnheard(id, ofAll)
   }
 
-  /** Passes removals of a tag or a group on to a member that missed them too. Every member owns some of their keys, and may be asked for the removed values. */
+  /**
+   * Passes removals of a tag or a group on to a member that missed them too. Every member owns some of their keys, and
+   * may be asked for the removed values.
+   */
   async #tellUnheard (id: string, missed: readonly Announced[]): Promise<void> {
     const { announcer, heardBy } = this.#init
     const heard = await heardBy(id)
-    await Promise.all(missed.filter(({ ticket }) => heard?.has(ticket) !== true).map(({ ticket, removal }) => announcer.tell([id], ticket, removal)))
+    await Promise.all(
+      missed
+        .filter(({ ticket }) => heard?.has(ticket) !== true)
+        .map(({ ticket, removal }) => announcer.tell([id], ticket, removal))
+    )
   }
 
   /**
-   * Returns the peers to tell of a missed removal. First, the members that this member would ask for the keys if not `from`: 1. A and B missed a removal; 2. B hears of it, and
-   * the member that told B dies; 3. A, now the key's owner, never hears of it. Second, if this member would answer itself, the peers that took copies from it meanwhile:
+   * Returns the peers to tell of a missed removal. First, the members that this member would ask for the keys if not
+   * `from`: 1. A and B missed a removal; 2. B hears of it, and the member that told B dies; 3. A, now the key's owner,
+   * never hears of it. Second, if this member would answer itself, the peers that took copies from it meanwhile:
    * 1. A has caught up; 2. A asks this member, which has not, and keeps a copy; 3. this member catches up.
    */
   #toBeToldLate (removal: Removal, from: string): Set<string> {
     const { ring, network, groups } = this.#init
-    const answerer = (key: string): string | undefined => ring.owner(key, removal.group) === from ? ring.successor(key, removal.group) : ring.owner(key, removal.group)
+    const answerer = (key: string): string | undefined =>
+      ring.owner(key, removal.group) === from ? ring.successor(key, removal.group) : ring.owner(key, removal.group)
     const owners = new Set(removal.kind === 'keys' ? removal.keys.map(key => answerer(key) ?? ring.self) : [ring.self])
     const hasAnswered = this.#groupsOf(removal).some(group => groups.get(group)?.hasAnswered)
     return owners.has(ring.self) && hasAnswered ? new Set([...owners, ...network.holders().keys()]) : owners
   }
 
-  /** Returns a function that passes on a missed removal. If there are many, as after a join, most members know them already, so it first asks each member what it has heard. */
+  /**
+   * Returns a function that passes on a missed removal. If there are many, as after a join, most members know them
+   * already, so it first asks each member what it has heard.
+   */
   #toldLate (count: number): (ids: ReadonlySet<string>, announced: Announced) => Promise<unknown> {
     const { announcer, heardBy, ring } = this.#init
     if (count < MANY) return (ids, { ticket, removal }) => announcer.tell(ids, ticket, removal)
     const asked = new Map<string, ReturnType<typeof heardBy>>()
-    return (ids, { ticket, removal }) => Promise.all([...ids].map(async id => {
-      const asking = asked.get(id) ?? heardBy(id)
-      asked.set(id, asking)
-      // a peer with a copy from this member has to forget it, even if it has heard of the removal
-      const isTheirs = removal.kind === 'keys' && removal.keys.every(key => ring.owner(key, removal.group) !== ring.self)
-      if (isTheirs && (await asking)?.hasAll([ticket]) === true) return
-      await announcer.tell([id], ticket, removal)
-    }))
+    return (ids, { ticket, removal }) =>
+      Promise.all(
+        [...ids].map(async id => {
+          const asking = asked.get(id) ?? heardBy(id)
+          asked.set(id, asking)
+          // a peer with a copy from this member has to forget it, even if it has heard of the removal
+          const isTheirs =
+            removal.kind === 'keys' && removal.keys.every(key => ring.owner(key, removal.group) !== ring.self)
+          if (isTheirs && (await asking)?.hasAll([ticket]) === true) return
+          await announcer.tell([id], ticket, removal)
+        })
+      )
   }
 
   /**
-   * Whether a set comes too late to be stored: 1. the value is on its way here, or this member is frozen; 2. another owner stores it, and everybody forgets the old value;
-   * 3. the key is removed; 4. the value arrives here. Without a removal since this member heard of the set, the value is still stored: the other owner may have died.
+   * Whether a set comes too late to be stored: 1. the value is on its way here, or this member is frozen; 2. another
+   * owner stores it, and everybody forgets the old value;
+   * 3. the key is removed; 4. the value arrives here. Without a removal since this member heard of the set, the value
+   *    is still stored: the other owner may have died.
    */
   #isOverdue (ticket: Ticket, { group, key, tags }: Replacement): boolean {
     const part = this.#tickets.part(ticket)
@@ -220,18 +256,27 @@ export class Coordinator {
   async #remove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     const { ring, network } = this.#init
     if (removal.kind !== 'keys' || hop === 'forwarded') return this.#coordinate(ticket, removal)
-    // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so that the remover tells its members itself
+    // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so
+    // that the remover tells its members itself
     const elsewhere = groupByOwner(removal.keys, key => ring.owner(key, removal.group))
     elsewhere.delete(ring.self)
     const [digest] = await Promise.all([
       this.#coordinate(ticket, removal),
-      ...[...elsewhere.keys()].map(owner => network.peer(owner).call(removing(removal), { ticket, removal, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT }))
+      ...[...elsewhere.keys()].map(owner =>
+        network
+          .peer(owner)
+          .call(removing(removal), { ticket, removal, hop: 'forwarded' }, { timeout: INVALIDATION_TIMEOUT })
+      )
     ])
     return elsewhere.size === 0 ? digest : 0
   }
 
   /** @param then - runs once this member has forgotten the value; the removal also waits for its promise */
-  #coordinate (ticket: Ticket, removal: Removal, then: () => Promise<void> | undefined = () => undefined): Promise<number> {
+  #coordinate (
+    ticket: Ticket,
+    removal: Removal,
+    then: () => Promise<void> | undefined = () => undefined
+  ): Promise<number> {
     return this.#noting(ticket, removal, () => {
       this.#forgetHere(ticket, removal, 'members and holders')
       const done = then()
@@ -240,7 +285,10 @@ export class Coordinator {
     })
   }
 
-  /** Runs `work`, and counts the removal as under way until it ends. @param from - the member that told this member; it had already forgotten the value */
+  /**
+   * Runs `work`, and counts the removal as under way until it ends.
+   * @param from - the member that told this member; it had already forgotten the value
+   */
   async #noting (ticket: Ticket, removal: Removal, work: () => Promise<number>, from?: string): Promise<number> {
     const { ring, groups, recent, clock } = this.#init
     const announced = { ticket, removal }
@@ -250,7 +298,8 @@ export class Coordinator {
     } finally {
       this.#underWay.delete(announced)
       recent.note(removal, ticket, clock.now())
-      // 1. this member forgets, and tells B; 2. B is the owner, and gives it a copy before it has heard; 3. B tells everybody but this member
+      // 1. this member forgets, and tells B; 2. B is the owner, and gives it a copy before it has heard; 3. B tells
+      //    everybody but this member
       const isOfOther = (key: string): boolean => ![ring.self, from].includes(ring.owner(key, removal.group))
       if (removal.kind === 'keys' && removal.keys.some(isOfOther)) groups.get(removal.group)?.forgetCopies(removal)
     }
@@ -267,7 +316,8 @@ export class Coordinator {
     const { ring, network, groups, removals, recent, clock } = this.#init
     recent.note(removal, ticket, clock.now())
     if (this.#tickets.has(ticket)) {
-      // 1. this member forgets; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner forgets, and tells it. Values loaded or set here since step 1 stay
+      // 1. this member forgets; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner forgets, and
+      //    tells it. Values loaded or set here since step 1 stay
       if (removal.group !== EVERY_GROUP) groups.get(removal.group)?.forgetCopies(removal)
       // a loader here may have built a value of another group from such a copy
       else this.drop(removal)
@@ -279,11 +329,12 @@ export class Coordinator {
   }
 
   /**
-   * Returns the members that this member has to tell when `from` tells it of a removal. They include newcomers: 1. a newcomer has loaded a key while it was alone; 2. it meets
-   * this member; 3. the key's owner, which has not heard of the newcomer, removes the key.
+   * Returns the members that this member has to tell when `from` tells it of a removal. They include newcomers: 1. a
+   * newcomer has loaded a key while it was alone; 2. it meets this member; 3. the key's owner, which has not heard of
+   * the newcomer, removes the key.
    *
-   * @returns the newcomers, and the owners on this member's ring; undefined = everybody, because others may have copies from this member:
-   * it owns some of the keys, or did until a moment ago
+   * @returns the newcomers, and the owners on this member's ring; undefined = everybody, because others may have copies
+   * from this member: it owns some of the keys, or did until a moment ago
    */
   #answerers (removal: Removal, from: string): string[] | undefined {
     const { ring, ownedLately } = this.#init
@@ -303,7 +354,10 @@ export class Coordinator {
   }
 }
 
-/** Finds values that were set here too late: another member's log has a removal after the set, but this member logged that removal before the set. */
+/**
+ * Finds values that were set here too late: another member's log has a removal after the set, but this member logged
+ * that removal before the set.
+ */
 class LateSets {
   readonly #removals: RemovalLog
   readonly #tickets: Pick<Tickets, 'undo'>
@@ -322,7 +376,10 @@ class LateSets {
     for (const key of namesOf(removal)) ofGroup.set(key, ticket)
   }
 
-  /** Returns the keys whose values may be older than the next removal in the other member's log. Returns each set only once: later the key may have a newer value. */
+  /**
+   * Returns the keys whose values may be older than the next removal in the other member's log. Returns each set only
+   * once: later the key may have a newer value.
+   */
   removedBy ({ ticket, removal }: Announced): string[] {
     const sets = this.#sets.get(removal.group)
     if (sets === undefined) return []
@@ -339,20 +396,26 @@ class LateSets {
 }
 
 /**
- * Ends the streams to peers that are not told of a removal: 1. B has this node on its ring, but is not on this node's ring; 2. a key is removed, and B is not told; 3. B joins
- * this node's ring, and assumes that it was told of every removal.
+ * Ends the streams to peers that are not told of a removal: 1. B has this node on its ring, but is not on this node's
+ * ring; 2. a key is removed, and B is not told; 3. B joins this node's ring, and assumes that it was told of every
+ * removal.
  */
 export function partWithUntold (ring: Pick<Ring, 'has'>, network: Pick<Others, 'asked' | 'holders'>, told: Told): void {
   const strangers = network.asked().filter(({ id }) => !ring.has(id))
   if (strangers.length === 0) return
   const holders = told === 'members' ? undefined : network.holders()
   for (const peer of strangers) {
-    if (holders?.has(peer.id) !== true) peer.endStreams(new ConnectionLostError('a removal was not told to a peer that is no member'))
+    if (holders?.has(peer.id) !== true) {
+      peer.endStreams(new ConnectionLostError('a removal was not told to a peer that is no member'))
+    }
   }
 }
 
 /** Groups keys by owner, and leaves out keys that have none. */
-export function groupByOwner (keys: readonly string[], ownerOf: (key: string) => string | undefined): Map<string, string[]> {
+export function groupByOwner (
+  keys: readonly string[],
+  ownerOf: (key: string) => string | undefined
+): Map<string, string[]> {
   const groups = new Map<string, string[]>()
   for (const key of keys) {
     const owner = ownerOf(key)

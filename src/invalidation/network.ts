@@ -1,4 +1,5 @@
-// What the coherence rules need from the node: the ring, and the groups that they tell of removals. They talk to peers through rpc/port.ts. Members are named by peer id.
+// What the coherence rules need from the node: the ring, and the groups that they tell of removals. They talk to peers
+// through rpc/port.ts. Members are named by peer id.
 
 import type { Removal, Replacement } from '../rpc/wire/removal.js'
 
@@ -24,7 +25,10 @@ export interface Forgetful {
   readonly hasAnswered: boolean
   /** Stores a value in place of what was removed. `bytes` may be a view of a larger buffer. */
   store (replacement: Replacement): void
-  /** Resolves when a value stored in this tick has its second copy, or the member for that copy is found silent; undefined = there is nothing to wait for. */
+  /**
+   * Resolves when a value stored in this tick has its second copy, or the member for that copy is found silent;
+   * undefined = there is nothing to wait for.
+   */
   copied (key: string): Promise<void> | undefined
   /** Detaches all gets and loads in progress, so that no later caller joins them. */
   detachAll (): void

@@ -6,9 +6,14 @@ import type { Clock, Timer } from '../util/clock.js'
 
 export interface StandingInit {
   clock: Clock
-  /** Asks the others what this process missed in the last `elapsed` milliseconds. Never rejects: it has to deal with unreachable members itself. */
+  /**
+   * Asks the others what this process missed in the last `elapsed` milliseconds. Never rejects: it has to deal with
+   * unreachable members itself.
+   */
   catchUp: (elapsed: number) => Promise<void>
-  /** Called when this process must stop answering from memory. No caller may join the gets and loads in progress then. */
+  /**
+   * Called when this process must stop answering from memory. No caller may join the gets and loads in progress then.
+   */
   onLapse: () => void
 }
 

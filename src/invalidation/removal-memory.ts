@@ -1,7 +1,15 @@
-// What a member remembers of removals. RemovalLog lists them for members that missed them. RecentRemovals knows when a key was last removed,
-// to check values that are taken over. Tickets makes the member work on each removal once, however often it hears of it.
+// What a member remembers of removals. RemovalLog lists them for members that missed them. RecentRemovals knows when a
+// key was last removed, to check values that are taken over. Tickets makes the member work on each removal once,
+// however often it hears of it.
 
-import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/constants.js'
+import {
+  MAX_LOGGED_BYTES,
+  MAX_LOGGED_REMOVALS,
+  MAX_RECENT_REMOVALS,
+  MAX_TICKETS,
+  MISSED_MARGIN,
+  REMOVALS_KEPT_FOR
+} from '../util/constants.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { EVERY_GROUP, bytesOf, namesOf } from '../rpc/wire/removal.js'
 import { wider } from '../store/columns.js'
@@ -16,8 +24,10 @@ const GROUP_CELLS = 256
 const NONE = -1
 const NO_TICKETS: readonly Ticket[] = []
 /**
- * The part of a full log that is kept if the process stood still lately; otherwise half is kept. 1. A serverless function wakes, and learns of more removals than half a log holds;
- * 2. its log is full, and some of these removals go with the older half; 3. a store asks what it has missed, is told "all", and drops everything.
+ * The part of a full log that is kept if the process stood still lately; otherwise half is kept. 1. A serverless
+ * function wakes, and learns of more removals than half a log holds;
+ * 2. its log is full, and some of these removals go with the older half; 3. a store asks what it has missed, is told
+ *    "all", and drops everything.
  */
 const KEPT_AFTER_STANDSTILL = 63 / 64
 
@@ -25,7 +35,10 @@ export interface WideRemoval { readonly ago: number, readonly removal: Exclude<R
 
 interface Logged { readonly at: number, readonly announced: Announced }
 
-/** The recent removals, for members that missed them. The log is bounded: a member that missed more than it holds drops everything. */
+/**
+ * The recent removals, for members that missed them. The log is bounded: a member that missed more than it holds drops
+ * everything.
+ */
 export class RemovalLog {
   readonly #clock: Clock
   readonly #entries: Logged[] = []
@@ -36,7 +49,10 @@ export class RemovalLog {
   #droppedUntil: number | undefined
   readonly #mayAge: () => boolean
 
-  /** @param mayAge - false = this process has stood still lately, and the others are about to ask for what it logged before that */
+  /**
+   * @param mayAge - false = this process has stood still lately, and the others are about to ask for what it logged
+   * before that
+   */
   constructor (clock: Clock, mayAge = () => true) {
     this.#clock = clock
     this.#mayAge = mayAge
@@ -51,7 +67,9 @@ export class RemovalLog {
     if (!this.#fits(1)) {
       const kept = this.#mayAge() ? 0.5 : KEPT_AFTER_STANDSTILL
       this.#dropWhile(() => !this.#fits(kept))
-    } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) this.#dropWhile(({ at }) => at < oldest)
+    } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) {
+      this.#dropWhile(({ at }) => at < oldest)
+    }
   }
 
   /** Drops entries, oldest first, as long as `isToGo` holds. */
@@ -75,7 +93,10 @@ export class RemovalLog {
     }
   }
 
-  /** The last `most` removals of a tag or of a whole group, the latest first, and how many milliseconds ago each was heard of here. */
+  /**
+   * The last `most` removals of a tag or of a whole group, the latest first, and how many milliseconds ago each was
+   * heard of here.
+   */
   wide (most: number): WideRemoval[] {
     const now = this.#clock.now()
     const found: WideRemoval[] = []
@@ -86,10 +107,17 @@ export class RemovalLog {
     return found
   }
 
-  /** Returns all logged removals, the latest last; how many milliseconds ago this node heard of each; and for how many milliseconds back the log is complete. */
+  /**
+   * Returns all logged removals, the latest last; how many milliseconds ago this node heard of each; and for how many
+   * milliseconds back the log is complete.
+   */
   all (): { removals: readonly Announced[], removedAgo: readonly number[], completeFor: number } {
     const now = this.#clock.now()
-    return { removals: this.#entries.map(({ announced }) => announced), removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)), completeFor: now - (this.#droppedUntil ?? -Infinity) }
+    return {
+      removals: this.#entries.map(({ announced }) => announced),
+      removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)),
+      completeFor: now - (this.#droppedUntil ?? -Infinity)
+    }
   }
 
   /** Returns the position of each removal in this log, by ticket. */
@@ -104,9 +132,10 @@ export class RemovalLog {
   }
 
   /**
-   * Returns what a member may have missed if it was last in touch `elapsed` milliseconds ago: a duration, because clocks need not agree.
-   * Looks back two leases further: 1. a removal is logged, and the member is told; 2. the member does not hear that, but stays in touch
-   * otherwise; 3. after a lease at most it is cut off, and measures from there. The second lease covers the time that messages travel.
+   * Returns what a member may have missed if it was last in touch `elapsed` milliseconds ago: a duration, because
+   * clocks need not agree. Looks back two leases further: 1. a removal is logged, and the member is told; 2. the member
+   * does not hear that, but stays in touch otherwise; 3. after a lease at most it is cut off, and measures from there.
+   * The second lease covers the time that messages travel.
    */
   missedIn (elapsed: number): Announced[] | 'all' {
     const since = this.#clock.now() - elapsed - MISSED_MARGIN
@@ -117,15 +146,22 @@ export class RemovalLog {
   }
 }
 
-/** When each key, tag and group was removed, as far as this node was told. This node does not take over a value that another member has held since before its removal. */
+/**
+ * When each key, tag and group was removed, as far as this node was told. This node does not take over a value that
+ * another member has held since before its removal.
+ */
 export class RecentRemovals {
-  /** When a removal was last under way here, by the hash of its key, tag or group. After a hash collision, this node loads a value that it could have taken over. */
+  /**
+   * When a removal was last under way here, by the hash of its key, tag or group. After a hash collision, this node
+   * loads a value that it could have taken over.
+   */
   #at = this.#none()
   /** This node does not know what was removed up to this time. */
   #unknownUntil = -Infinity
   /** By slot of `#at`: the number of its latest note. A note records one removal of one key, tag or group. */
   #last = new Float64Array(FIRST_SIZE)
-  // ring buffers, indexed by note number modulo their length: the note's ticket, its time, and the previous note for the same key, tag or group
+  // ring buffers, indexed by note number modulo their length: the note's ticket, its time, and the previous note for
+  // the same key, tag or group
   #tickets = new Float64Array(FIRST_SIZE)
   #times = new Float64Array(FIRST_SIZE)
   #before = new Float64Array(FIRST_SIZE)
@@ -170,7 +206,10 @@ export class RecentRemovals {
     return this.#unknownUntil < since
   }
 
-  /** Returns the known removals since `since` that may concern a key's value: the newest `most` each of the key, of each tag, and of the whole group. */
+  /**
+   * Returns the known removals since `since` that may concern a key's value: the newest `most` each of the key, of each
+   * tag, and of the whole group.
+   */
   newest (group: string, key: string, tags: readonly string[], since: number, most: number): readonly Ticket[] {
     if (this.#at.size === 0) return NO_TICKETS
     const found: Ticket[] = []
@@ -178,15 +217,27 @@ export class RecentRemovals {
     return found
   }
 
-  /** Returns up to `most` of the newest removals since `since`, skipping the first `told` notes; and how many notes were ever written. */
+  /**
+   * Returns up to `most` of the newest removals since `since`, skipping the first `told` notes; and how many notes were
+   * ever written.
+   */
   noted (told: number, since: number, most: number): { tickets: readonly Ticket[], count: number } {
     const tickets: Ticket[] = []
     const size = this.#times.length
-    for (let note = this.#notes - 1; note >= Math.max(told, this.#notes - size) && (this.#times[note % size] as number) >= since && tickets.length < most; note--) tickets.push(this.#tickets[note % size] as number)
+    for (
+      let note = this.#notes - 1;
+      note >= Math.max(told, this.#notes - size) &&
+      (this.#times[note % size] as number) >= since &&
+      tickets.length < most;
+      note--
+    ) { tickets.push(this.#tickets[note % size] as number) }
     return { tickets, count: this.#notes }
   }
 
-  /** Returns the tickets of all removals since `since` that may concern a key's value; undefined = this node may not know them all. */
+  /**
+   * Returns the tickets of all removals since `since` that may concern a key's value; undefined = this node may not
+   * know them all.
+   */
   tickets (group: string, key: string, tags: readonly string[], since: number): readonly Ticket[] | undefined {
     if (this.#unknownUntil >= since) return undefined
     if (this.#at.size === 0) return NO_TICKETS
@@ -194,11 +245,19 @@ export class RecentRemovals {
     return numbersOf(group, key, tags).every(number => this.#collect(number, since, found)) ? found : undefined
   }
 
-  /** Adds the tickets noted for a hash to `found`. @param most - the length at which `found` is full @returns false = a note that counts may have been overwritten */
+  /**
+   * Adds the tickets noted for a hash to `found`.
+   * @param most - the length at which `found` is full
+   * @returns false = a note that counts may have been overwritten
+   */
   #collect (number: number, since: number, found: Ticket[], most = Infinity): boolean {
     const slot = this.#at.find(number)
     if (slot === undefined || this.#at.at(slot) < since) return true
-    for (let note = this.#last[slot] as number; note !== NONE; note = this.#before[note % this.#times.length] as number) {
+    for (
+      let note = this.#last[slot] as number;
+      note !== NONE;
+      note = this.#before[note % this.#times.length] as number
+    ) {
       if (note < this.#notes - this.#times.length) return this.#overwrittenUntil < since
       const place = note % this.#times.length
       if (this.#times[place] as number < since || found.length >= most) return true
@@ -213,8 +272,9 @@ export class RecentRemovals {
     if (slot >= this.#last.length) this.#last = wider(this.#last, new Float64Array(2 * this.#last.length))
     const before = known === undefined ? NONE : this.#last[slot] as number
     const size = this.#times.length
-    if (before !== NONE && before >= this.#notes - size && this.#tickets[before % size] === ticket) this.#times[before % size] = now
-    else this.#last[slot] = this.#write(ticket, now, before)
+    if (before !== NONE && before >= this.#notes - size && this.#tickets[before % size] === ticket) {
+      this.#times[before % size] = now
+    } else this.#last[slot] = this.#write(ticket, now, before)
   }
 
   /** @returns the number of the note */
@@ -226,7 +286,9 @@ export class RecentRemovals {
       this.#before = wider(this.#before, new Float64Array(size))
     }
     const place = this.#notes % this.#times.length
-    if (this.#notes >= this.#times.length) this.#overwrittenUntil = Math.max(this.#overwrittenUntil, this.#times[place] as number)
+    if (this.#notes >= this.#times.length) {
+      this.#overwrittenUntil = Math.max(this.#overwrittenUntil, this.#times[place] as number)
+    }
     this.#tickets[place] = ticket
     this.#times[place] = now
     this.#before[place] = before
@@ -234,7 +296,9 @@ export class RecentRemovals {
   }
 
   #none (): RecentNumbers {
-    const numbers: RecentNumbers = new RecentNumbers(MAX_RECENT_REMOVALS, slot => { this.#unknownUntil = numbers.at(slot) })
+    const numbers: RecentNumbers = new RecentNumbers(MAX_RECENT_REMOVALS, slot => {
+      this.#unknownUntil = numbers.at(slot)
+    })
     return numbers
   }
 }
@@ -253,12 +317,16 @@ function numberOf (kind: Removal['kind'], group: string, name: string): number {
   return hash32(name, hash32(group, seed)) * 2 ** 21 + (hash32(name, hash32(group, seed + 1)) >>> 11)
 }
 
-/** Milliseconds that a ticket is kept: as long as a peer may report the removal from its log. Otherwise members would take it for new, and log it again and again. */
+/**
+ * Milliseconds that a ticket is kept: as long as a peer may report the removal from its log. Otherwise members would
+ * take it for new, and log it again and again.
+ */
 const KEPT_FOR = REMOVALS_KEPT_FOR + MISSED_MARGIN
 
 /**
- * This member's part in a removal. 'removal': it forgot the value. 'replacement': it stored the new value, and must not forget that when it is told
- * of the old value's removal. 'missed': it heard of the removal late, from others that had completed it without this member.
+ * This member's part in a removal. 'removal': it forgot the value. 'replacement': it stored the new value, and must not
+ * forget that when it is told of the old value's removal. 'missed': it heard of the removal late, from others that had
+ * completed it without this member.
  */
 export type RemovalPart = typeof PARTS[number]
 const PARTS = ['removal', 'replacement', 'missed'] as const
@@ -266,7 +334,10 @@ const PARTS = ['removal', 'replacement', 'missed'] as const
 /** Removals that this member has worked on lately. */
 export class Tickets {
   readonly #clock: Clock
-  /** Holds at most MAX_TICKETS. A removal that comes back after so many others is worked on once more, which does no harm. */
+  /**
+   * Holds at most MAX_TICKETS. A removal that comes back after so many others is worked on once more, which does no
+   * harm.
+   */
   readonly #seen = new RecentNumbers(MAX_TICKETS, slot => { this.#underWay[slot] = undefined })
   // by slot
   #part = new Uint8Array(FIRST_SIZE)
@@ -298,7 +369,10 @@ export class Tickets {
     return slot === undefined ? undefined : PARTS[this.#part[slot] as number]
   }
 
-  /** Notes that this member forgets the value that was set under a ticket, for a later removal. @returns false = it has done that before */
+  /**
+   * Notes that this member forgets the value that was set under a ticket, for a later removal.
+   * @returns false = it has done that before
+   */
   undo (ticket: Ticket): boolean {
     const slot = this.#seen.find(ticket)
     if (slot === undefined) return true

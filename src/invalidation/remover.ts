@@ -38,7 +38,10 @@ export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
   log: Logger
 }
 
-/** The result of an attempt: the keys or members that are left to retry, and the error of each member that was not reached. */
+/**
+ * The result of an attempt: the keys or members that are left to retry, and the error of each member that was not
+ * reached.
+ */
 interface Left { what: string[], unreached: Map<string, unknown> }
 type RemovalAttempt = (what: readonly string[]) => Promise<Left>
 /** Asks one member, for all or a part of the keys. */
@@ -136,28 +139,47 @@ export class Remover {
     const { group, key } = replacement
     const ticket = this.#newTicket()
     const removal: Removal = { kind: 'keys', group, keys: [key] }
-    const unreached = await this.#persist([key], async () => this.#attempt([key], group, this.#ownerOf(key, group), async (owner, hop) => {
-      const { ring, coordinator } = this.#init
-      const [isHere, question] = [owner === ring.self, { ticket, replacement, hop }]
-      if (wait === 'owner') {
-        return isHere ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, owner, question)
-      }
-      const digest = await (isHere ? coordinator.set(ticket, replacement, hop) : this.#send(SET, owner, question))
-      return this.#tellTheRest(owner, digest, ticket, removal)
-    }), isStopped)
+    const unreached = await this.#persist(
+      [key],
+      async () =>
+        this.#attempt([key], group, this.#ownerOf(key, group), async (owner, hop) => {
+          const { ring, coordinator } = this.#init
+          const [isHere, question] = [owner === ring.self, { ticket, replacement, hop }]
+          if (wait === 'owner') {
+            return isHere ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, owner, question)
+          }
+          const digest = await (isHere ? coordinator.set(ticket, replacement, hop) : this.#send(SET, owner, question))
+          return this.#tellTheRest(owner, digest, ticket, removal)
+        }),
+      isStopped
+    )
     const [first] = unreached
     if (first?.[1] instanceof LargePacketsLostError) await this.#remove(removal, isStopped)
-    if (first !== undefined) throw new OwnerUnreachableError({ group, key, peerId: this.#init.network.peer(first[0]).peerId, cause: first[1] })
+    if (first !== undefined) {
+      throw new OwnerUnreachableError({
+        group,
+        key,
+        peerId: this.#init.network.peer(first[0]).peerId,
+        cause: first[1]
+      })
+    }
     if (wait === 'owner') void this.#finish(ticket, removal)
   }
 
-  /** Follows up on a set that waited only for the owner: waits until the owner has told the others, or tells them if the owner cannot. Never rejects. */
+  /**
+   * Follows up on a set that waited only for the owner: waits until the owner has told the others, or tells them if the
+   * owner cannot. Never rejects.
+   */
   async #finish (ticket: Ticket, removal: Removal & { kind: 'keys' }): Promise<void> {
     const { ring, coordinator, isRunning, log } = this.#init
     try {
       // forgets in this tick, so that this process does not answer its callers with the value that they have replaced
       const here = coordinator.knows(ticket) ? undefined : coordinator.forget(ring.self, ticket, removal)
-      const unreached = await this.#persist(removal.keys, keys => this.#removeAtOwner(ticket, { ...removal, keys }), () => !isRunning())
+      const unreached = await this.#persist(
+        removal.keys,
+        keys => this.#removeAtOwner(ticket, { ...removal, keys }),
+        () => !isRunning()
+      )
       await here
       for (const [id, err] of unreached) log('%s did not say whether all know of a new value - %e', id, err)
     } catch (err) {
@@ -165,15 +187,24 @@ export class Remover {
     }
   }
 
-  /** Sends each owner its keys, in batches. The caller retries the keys that are left, with the ring as it is by then. */
+  /**
+   * Sends each owner its keys, in batches. The caller retries the keys that are left, with the ring as it is by then.
+   */
   #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left> {
     const { group } = whole
-    const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) => chunks(owned).map(chunk => ({ owner, chunk })))
-    return merge(batches.map(({ owner, chunk }) =>
-      this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner)))
+    const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) =>
+      chunks(owned).map(chunk => ({ owner, chunk }))
+    )
+    return merge(
+      batches.map(({ owner, chunk }) => this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner))
+    )
   }
 
-  #removeAtOwner (ticket: Ticket, removal: Removal & { kind: 'keys' }, owner = this.#ownerOf(removal.keys[0] as string, removal.group)): Promise<Left> {
+  #removeAtOwner (
+    ticket: Ticket,
+    removal: Removal & { kind: 'keys' },
+    owner = this.#ownerOf(removal.keys[0] as string, removal.group)
+  ): Promise<Left> {
     return this.#attempt(removal.keys, removal.group, owner, async (id, hop, keys) => {
       const part = { ...removal, keys }
       // members remember tickets, not keys
@@ -199,7 +230,9 @@ export class Remover {
       return nothingLeft
     } catch (err) {
       log('%s could not be asked to remove - %e', owner, err)
-      if (!network.peer(owner).isGone && !(err instanceof GroupNotFoundError)) return { what: [...what], unreached: new Map([[owner, err]]) }
+      if (!network.peer(owner).isGone && !(err instanceof GroupNotFoundError)) {
+        return { what: [...what], unreached: new Map([[owner, err]]) }
+      }
     }
     if (successor === 'needs no successor') return nothingLeft
     // an owner that has left the ring by now has no successor there: its keys have new owners
@@ -224,13 +257,19 @@ export class Remover {
 
   #askToRemove (id: string, ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     const { ring, network, coordinator } = this.#init
-    return id === ring.self ? coordinator.remove(ticket, removal, hop) : network.peer(id).call(removing(removal), { ticket, removal, hop }, { timeout: INVALIDATION_TIMEOUT })
+    return id === ring.self
+      ? coordinator.remove(ticket, removal, hop)
+      : network.peer(id).call(removing(removal), { ticket, removal, hop }, { timeout: INVALIDATION_TIMEOUT })
   }
 
-  /** Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach, which forwards it to the owner like any misdirected set. */
+  /**
+   * Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach,
+   * which forwards it to the owner like any misdirected set.
+   */
   async #send<A> (message: Message<Setting, A>, id: string, question: Setting): Promise<A> {
     const { ring, network } = this.#init
-    const sendTo = (member: string, hop: Hop): Promise<A> => network.peer(member).call(message, { ...question, hop }, { timeout: INVALIDATION_TIMEOUT })
+    const sendTo = (member: string, hop: Hop): Promise<A> =>
+      network.peer(member).call(message, { ...question, hop }, { timeout: INVALIDATION_TIMEOUT })
     let failure: unknown
     for (const member of [id, ...ring.others().filter(other => other !== id)]) {
       try {
@@ -244,13 +283,15 @@ export class Remover {
   }
 
   /**
-   * Tells all members from here if the digests differ: the owner does not know some of this node's members, or could not reach them.
+   * Tells all members from here if the digests differ: the owner does not know some of this node's members, or could
+   * not reach them.
    *
    * @param digest - the digest of the members that have confirmed to the owner
    */
   async #tellTheRest (owner: string, digest: number, ticket: Ticket, removal: Removal): Promise<void> {
     const { ring, announcer, coordinator } = this.#init
-    // as the owner, this node has told everybody, unless the digest is 0: 1. the owner tells this node; 2. it dies before it has told another member; 3. this node owns the key, and has told nobody
+    // as the owner, this node has told everybody, unless the digest is 0: 1. the owner tells this node; 2. it dies
+    // before it has told another member; 3. this node owns the key, and has told nobody
     if (owner === ring.self && digest !== 0) return
     const members = ring.others()
     // the owner does not tell this node if this node is not on its ring
@@ -265,7 +306,12 @@ export class Remover {
     const { clock } = this.#init
     const deadline = clock.now() + INVALIDATION_TIMEOUT
     for (let left = await attempt(what); ; left = await attempt(left.what)) {
-      if (left.what.length === 0 || clock.now() >= deadline || isStopped() || [...left.unreached.values()].some(err => err instanceof LargePacketsLostError)) return left.unreached
+      if (
+        left.what.length === 0 ||
+        clock.now() >= deadline ||
+        isStopped() ||
+        [...left.unreached.values()].some(err => err instanceof LargePacketsLostError)
+      ) { return left.unreached }
       await pause(clock, RETRY_PAUSE)
     }
   }
@@ -283,7 +329,10 @@ const nothingLeft: Left = { what: [], unreached: new Map() }
 
 async function merge (attempts: ReadonlyArray<Promise<Left>>): Promise<Left> {
   const parts = await Promise.all(attempts)
-  return { what: parts.flatMap(({ what }) => what), unreached: new Map(parts.flatMap(({ unreached }) => [...unreached])) }
+  return {
+    what: parts.flatMap(({ what }) => what),
+    unreached: new Map(parts.flatMap(({ unreached }) => [...unreached]))
+  }
 }
 
 function chunks (keys: readonly string[]): string[][] {

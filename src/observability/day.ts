@@ -1,5 +1,6 @@
-// Stores the rates of the last day, in 16 bytes a minute. A member records its own rates, and adds those of a member that leaves, so the charts of the live page survive a deploy. The member that
-// serves the page adds up the days of all members.
+// Stores the rates of the last day, in 16 bytes a minute. A member records its own rates, and adds those of a member
+// that leaves, so the charts of the live page survive a deploy. The member that serves the page adds up the days of all
+// members.
 
 import { NOTHING } from './rates.js'
 import type { Rates } from './rates.js'
@@ -9,7 +10,10 @@ const MINUTES = 24 * 60
 const COLUMNS = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
 const ROW = 2 * COLUMNS.length
 const MAX_DAY_BYTES = MINUTES * ROW
-/** Each number is a two-byte code: 0 = not known, 1 = zero; higher codes are logarithmic, with STEPS codes for each doubling from SMALLEST on. */
+/**
+ * Each number is a two-byte code: 0 = not known, 1 = zero; higher codes are logarithmic, with STEPS codes for each
+ * doubling from SMALLEST on.
+ */
 const STEPS = 1_000
 const SMALLEST = 0.001
 
@@ -19,7 +23,10 @@ export class Day {
 
   /** Notes the minute that has just passed. */
   add (rates: Rates): void {
-    this.bytes = Buffer.concat([this.bytes.subarray(Math.max(0, this.bytes.length + ROW - MAX_DAY_BYTES)), written([rates])])
+    this.bytes = Buffer.concat([
+      this.bytes.subarray(Math.max(0, this.bytes.length + ROW - MAX_DAY_BYTES)),
+      written([rates])
+    ])
   }
 
   /** Adds the day of a member that leaves; this member reports both from now on. */
@@ -32,10 +39,17 @@ export class Day {
 export function sumOf (days: readonly Uint8Array[]): Array<Rates | undefined> {
   const all = days.map(read)
   const length = Math.max(0, ...all.map(({ length }) => length))
-  return Array.from({ length }, (_, i) => all.flatMap(day => day[day.length - length + i] ?? []).reduce<Rates | undefined>((sum, rates) => sum === undefined ? rates : together(sum, rates), undefined))
+  return Array.from({ length }, (_, i) =>
+    all
+      .flatMap(day => day[day.length - length + i] ?? [])
+      .reduce<Rates | undefined>((sum, rates) => (sum === undefined ? rates : together(sum, rates)), undefined)
+  )
 }
 
-/** Adds up two members' rates. Percentiles cannot be added, so the median is their mean weighted by gets, and p99 is the larger one. */
+/**
+ * Adds up two members' rates. Percentiles cannot be added, so the median is their mean weighted by gets, and p99 is the
+ * larger one.
+ */
 function together (a: Rates, b: Rates): Rates {
   const gets = a.gets + b.gets
   return {
@@ -45,7 +59,12 @@ function together (a: Rates, b: Rates): Rates {
     loadErrors: a.loadErrors + b.loadErrors,
     peerErrors: a.peerErrors + b.peerErrors,
     cached: a.cached + b.cached,
-    median: a.median === null || b.median === null ? a.median ?? b.median : gets === 0 ? 0 : (a.median * a.gets + b.median * b.gets) / gets,
+    median:
+      a.median === null || b.median === null
+        ? (a.median ?? b.median)
+        : gets === 0
+          ? 0
+          : (a.median * a.gets + b.median * b.gets) / gets,
     p99: a.p99 === null || b.p99 === null ? a.p99 ?? b.p99 : Math.max(a.p99, b.p99)
   }
 }
@@ -53,7 +72,9 @@ function together (a: Rates, b: Rates): Rates {
 function written (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
   const kept = minutes.slice(-MINUTES)
   const bytes = Buffer.alloc(kept.length * ROW)
-  for (const [i, rates] of kept.entries()) for (const [j, name] of COLUMNS.entries()) bytes.writeUInt16BE(codeOf(rates?.[name] ?? null), i * ROW + 2 * j)
+  for (const [i, rates] of kept.entries()) {
+    for (const [j, name] of COLUMNS.entries()) bytes.writeUInt16BE(codeOf(rates?.[name] ?? null), i * ROW + 2 * j)
+  }
   return bytes
 }
 

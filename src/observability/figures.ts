@@ -1,5 +1,6 @@
-// Collects the figures that this node reports to the live page: the counters of its groups and, only while somebody watches, the most requested keys
-// and the delay of the event loop. It notes the counters every ten seconds and keeps ten minutes of them, for a page that is opened after an incident.
+// Collects the figures that this node reports to the live page: the counters of its groups and, only while somebody
+// watches, the most requested keys and the delay of the event loop. It notes the counters every ten seconds and keeps
+// ten minutes of them, for a page that is opened after an incident.
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
 import { Usage } from '../read/usage.js'
@@ -31,7 +32,12 @@ const MAX_HOTTEST = 20
 /** Most groups whose memory use is reported in detail, the largest first. */
 const MAX_HOLDING = 20
 
-const RUNTIME = 'Bun' in globalThis ? `Bun ${process.versions.bun}` : 'Deno' in globalThis ? `Deno ${process.versions.deno}` : `Node.js ${process.versions.node}`
+const RUNTIME =
+  'Bun' in globalThis
+    ? `Bun ${process.versions.bun}`
+    : 'Deno' in globalThis
+      ? `Deno ${process.versions.deno}`
+      : `Node.js ${process.versions.node}`
 
 export interface NodeFiguresInit {
   groups: ReadonlyMap<string, CacheGroup<unknown>>
@@ -103,13 +109,37 @@ export class NodeFigures {
     return {
       version: VERSION,
       runtime: RUNTIME,
-      process: { uptime: now - this.#startedAt, cached: memory.bytes, maxBytes: memory.maxBytes, rss: this.#residentBytes(), members: members(), delay: Math.max(...this.#delays), cpu: usedTime(), recentSlow: this.usage.waits.slow - (this.#slow[0] ?? 0), news: this.events.count },
+      process: {
+        uptime: now - this.#startedAt,
+        cached: memory.bytes,
+        maxBytes: memory.maxBytes,
+        rss: this.#residentBytes(),
+        members: members(),
+        delay: Math.max(...this.#delays),
+        cpu: usedTime(),
+        recentSlow: this.usage.waits.slow - (this.#slow[0] ?? 0),
+        news: this.events.count
+      },
       waits: this.usage.waits.counts(),
-      groups: figures.length <= MAX_GROUPS ? figures : figures.sort((a, b) => b.gets - a.gets || b.bytes - a.bytes).slice(0, MAX_GROUPS),
-      hottest: this.usage.keys.top(MAX_HOTTEST).map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
+      groups:
+        figures.length <= MAX_GROUPS
+          ? figures
+          : figures.sort((a, b) => b.gets - a.gets || b.bytes - a.bytes).slice(0, MAX_GROUPS),
+      hottest: this.usage.keys
+        .top(MAX_HOTTEST)
+        .map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
       held: keys.map(({ group, key }) => groups.get(group)?.held(key)),
       past: past ? this.#notes.map(({ at, ...note }) => ({ ...note, ago: now - at })) : [],
-      ...(news ? { news: { door: this.door, ...this.events.tell(), holdings: this.#holdings(), ...(day ? { day: Buffer.from(this.day.bytes).toString('base64') } : {}) } } : {})
+      ...(news
+        ? {
+            news: {
+              door: this.door,
+              ...this.events.tell(),
+              holdings: this.#holdings(),
+              ...(day ? { day: Buffer.from(this.day.bytes).toString('base64') } : {})
+            }
+          }
+        : {})
     }
   }
 
@@ -142,7 +172,10 @@ export class NodeFigures {
     return recent
   }
 
-  /** Tells the groups if this process stood still, so that they do not mistake the pause for an outage of their loaders. @param due - when the timer should have fired */
+  /**
+   * Tells the groups if this process stood still, so that they do not mistake the pause for an outage of their loaders.
+   * @param due - when the timer should have fired
+   */
   #beat (due: number): void {
     if (this.#init.clock.now() - due < STANDSTILL) return
     for (const group of this.#init.groups.values()) group.resumed()

@@ -1,8 +1,9 @@
-// Remembers which members came, left and died, as this one saw it, and who is still missing. Members tell each other, so that also the page of a member that
-// has just started says what happened before.
+// Remembers which members came, left and died, as this one saw it, and who is still missing. Members tell each other,
+// so that also the page of a member that has just started says what happened before.
 //
-// A dead member is missing until another member takes its place on the ring, or a new place. A newcomer of weight 0 may be waiting for a place (see transfer/succession.ts), or be a
-// script that only asks. Only time tells which, so each one that comes after a death stands in for the dead member for a while.
+// A dead member is missing until another member takes its place on the ring, or a new place. A newcomer of weight 0 may
+// be waiting for a place (see transfer/succession.ts), or be a script that only asks. Only time tells which, so each
+// one that comes after a death stands in for the dead member for a while.
 
 import type { Clock } from '../util/clock.js'
 import type { MemberEvent } from '../rpc/wire/figures.js'
@@ -10,7 +11,10 @@ import { dropOldest } from '../util/limits.js'
 
 const MAX_EVENTS = 60
 const MAX_MISSING = 100
-/** Members found within this many milliseconds of this member's start are not recorded as joining, unless an event was recorded before: they were there already. */
+/**
+ * Members found within this many milliseconds of this member's start are not recorded as joining, unless an event was
+ * recorded before: they were there already.
+ */
 const FINDING = 10_000
 /** Milliseconds after which a newcomer has a place, unless it only asks. */
 const PLACED_WITHIN = 90_000
@@ -57,7 +61,10 @@ export class MemberEvents {
   }
 
   /** Records an event. @returns the dead member that a joining member replaces, if any */
-  note (kind: MemberEvent['kind'], member: { name: string, displayName?: string, id: string, weight?: number }): Replaced | undefined {
+  note (
+    kind: MemberEvent['kind'],
+    member: { name: string; displayName?: string; id: string; weight?: number }
+  ): Replaced | undefined {
     const { name, displayName = name, id, weight = 1 } = member
     const at = this.#clock.now()
     const place = this.#places.get(id)?.place ?? name
@@ -82,7 +89,8 @@ export class MemberEvents {
   /**
    * Call this for each member when the ring has changed.
    *
-   * @param place - its name on the ring: its id where it has no name, or the id of a member whose heir it is; undefined = it has weight 0
+   * @param place - its name on the ring: its id where it has no name, or the id of a member whose heir it is; undefined
+   * = it has weight 0
    * @returns the dead member that it replaces, if any
    */
   onRing (id: string, place: string | undefined, isSelf = false): Replaced | undefined {
@@ -97,7 +105,9 @@ export class MemberEvents {
     this.#places.set(id, { place, isHeld: true })
     const hasWaited = newcomer?.hasPlace === false
     const isNewPlace = hasWaited && place === id
-    const replaced = this.#forget([...this.#dead.values()].find(dead => dead.place === place) ?? (isNewPlace ? this.#firstDead(true) : undefined))
+    const replaced = this.#forget(
+      [...this.#dead.values()].find(dead => dead.place === place) ?? (isNewPlace ? this.#firstDead(true) : undefined)
+    )
     if (isNewPlace && replaced === undefined) this.#newcomers.set(id, { at: this.#clock.now(), hasPlace: true })
     else if (hasWaited) this.#newcomers.delete(id)
     return replaced
@@ -111,7 +121,10 @@ export class MemberEvents {
     dropOldest(this.#dead, MAX_MISSING)
   }
 
-  /** Picks the dead member that a new member replaces. A member with keys replaces any dead member; a member that only asks replaces only another such member. */
+  /**
+   * Picks the dead member that a new member replaces. A member with keys replaces any dead member; a member that only
+   * asks replaces only another such member.
+   */
   #firstDead (hasKeys: boolean): Dead | undefined {
     const all = [...this.#dead.values()]
     return all.find(({ hadKeys }) => hadKeys === hasKeys) ?? (hasKeys ? all[0] : undefined)
@@ -140,7 +153,14 @@ export class MemberEvents {
 
   tell (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
     const now = this.#clock.now()
-    const told = ({ displayName: name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({ name, id, ago: Math.round(now - at) })
-    return { events: this.#events.map(event => ({ kind: event.kind, ...told(event) })), missing: this.#missing().map(told) }
+    const told = ({ displayName: name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({
+      name,
+      id,
+      ago: Math.round(now - at)
+    })
+    return {
+      events: this.#events.map(event => ({ kind: event.kind, ...told(event) })),
+      missing: this.#missing().map(told)
+    }
   }
 }

@@ -1,6 +1,7 @@
 // All metrics of a node, in one place, by the metrics interface of libp2p; docs/operating.md lists them.
 //
-// - `_total` is a counter, in seconds or bytes where its name says so; what has no suffix is calculated when it is read.
+// - `_total` is a counter, in seconds or bytes where its name says so; what has no suffix is calculated when it is
+//   read.
 // - Labels are few and known: a group's name, a result, a state. Never a key, a peer or an address.
 // - A get costs nothing extra: the groups' own counters are read only when the metrics are read.
 
@@ -33,8 +34,11 @@ export interface NodeMetricsInit {
 
 /** Name and help text of the counter for each statistic of a group. */
 const COUNTERS = {
-  gets: ['groupcache_gets_total', 'Gets of this node\'s callers.'],
-  mainHits: ['groupcache_main_hits_total', 'Gets answered by the main cache, old values that are being renewed included.'],
+  gets: ['groupcache_gets_total', "Gets of this node's callers."],
+  mainHits: [
+    'groupcache_main_hits_total',
+    'Gets answered by the main cache, old values that are being renewed included.'
+  ],
   staleHits: ['groupcache_stale_hits_total', 'Gets answered with an old value that is being renewed.'],
   hotHits: ['groupcache_hot_hits_total', 'Gets answered by the hot cache.'],
   joined: ['groupcache_joined_gets_total', 'Gets that joined one already under way.'],
@@ -53,7 +57,10 @@ const COUNTERS = {
 /** Counters that come from a group's figures instead of its statistics. */
 const MORE_COUNTERS = {
   failedGets: ['groupcache_failed_gets_total', 'Callers of this node who got an error in place of a value.'],
-  loadedAgain: ['groupcache_loaded_again_total', 'Loads of values that had been dropped for room while they were fresh.']
+  loadedAgain: [
+    'groupcache_loaded_again_total',
+    'Loads of values that had been dropped for room while they were fresh.'
+  ]
 } as const satisfies Partial<Record<keyof GroupFigures, readonly [string, string]>>
 
 /** Gauges: the statistics that describe a group's present state. */
@@ -67,11 +74,18 @@ const GAUGES = {
 } as const satisfies Partial<Record<keyof GroupStats, readonly [string, string]>>
 
 /** The kinds of requests that are reported to {@link Observer}. */
-const REQUESTS = ['get', 'moved', 'look', ...new Set(Object.values(messages).flatMap(each => typeof each === 'object' && 'name' in each ? [each.name] : []))]
+const REQUESTS = [
+  'get',
+  'moved',
+  'look',
+  ...new Set(Object.values(messages).flatMap(each => (typeof each === 'object' && 'name' in each ? [each.name] : [])))
+]
 /** Seconds. */
 const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 const OUTCOMES: readonly LoadOutcome[] = ['ok', 'error', 'timeout', 'left']
-const REQUEST_BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
+const REQUEST_BUCKETS = [
+  0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10
+]
 
 export class NodeMetrics implements Observer {
   readonly #ownerLoads: HistogramGroup
@@ -85,13 +99,26 @@ export class NodeMetrics implements Observer {
   /** By group. */
   readonly #ofGroups = new Map<string, Increments>()
 
-  constructor ({ metrics: registry, cluster, stats: all, figures, maxBytes, members, missing, share, weight }: NodeMetricsInit) {
+  constructor ({
+    metrics: registry,
+    cluster,
+    stats: all,
+    figures,
+    maxBytes,
+    members,
+    missing,
+    share,
+    weight
+  }: NodeMetricsInit) {
     const helps = new Map<string, string>()
     const metrics = noting(registry, helps)
     // leaves out the groups by which side doors talk to each other, which are not caches
     const stats = (): GroupcacheStats => {
       const { groups, ...rest } = all()
-      return { ...rest, groups: Object.fromEntries(Object.entries(groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name))) }
+      return {
+        ...rest,
+        groups: Object.fromEntries(Object.entries(groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name)))
+      }
     }
     // the first to be registered, so that it is the first to be read: it brings the counters up to date
     metrics.registerMetric('groupcache_connections', {
@@ -104,28 +131,94 @@ export class NodeMetrics implements Observer {
       }
     })
     const counters = Object.entries(COUNTERS).map(([statistic, [name, help]]) => ({
-      statistic: statistic as keyof typeof COUNTERS, counter: metrics.registerCounterGroup(name, { label: 'group', help })
+      statistic: statistic as keyof typeof COUNTERS,
+      counter: metrics.registerCounterGroup(name, { label: 'group', help })
     }))
-    const moreCounters = Object.entries(MORE_COUNTERS).map(([figure, [name, help]]) => ({ figure: figure as keyof typeof MORE_COUNTERS, counter: metrics.registerCounterGroup(name, { label: 'group', help }) }))
-    const results = metrics.registerCounterGroup('groupcache_get_results_total', { label: 'result', help: 'Gets of all groups by where their value came from.' })
+    const moreCounters = Object.entries(MORE_COUNTERS).map(([figure, [name, help]]) => ({
+      figure: figure as keyof typeof MORE_COUNTERS,
+      counter: metrics.registerCounterGroup(name, { label: 'group', help })
+    }))
+    const results = metrics.registerCounterGroup('groupcache_get_results_total', {
+      label: 'result',
+      help: 'Gets of all groups by where their value came from.'
+    })
     for (const [statistic, [name, help]] of Object.entries(GAUGES)) {
-      metrics.registerMetricGroup(name, { label: 'group', help, calculate: () => ({ ...Object.fromEntries([...this.#ofGroups.keys()].map(group => [group, 0])), ...mapValues(stats().groups, group => group[statistic as keyof typeof GAUGES]) }) })
+      metrics.registerMetricGroup(name, {
+        label: 'group',
+        help,
+        calculate: () => ({
+          ...Object.fromEntries([...this.#ofGroups.keys()].map(group => [group, 0])),
+          ...mapValues(stats().groups, group => group[statistic as keyof typeof GAUGES])
+        })
+      })
     }
-    metrics.registerMetricGroup('groupcache_max_bytes', { label: 'group', help: 'Bytes that the group may take on this node.', calculate: () => mapValues(figures(), ({ maxBytes }) => maxBytes) })
-    metrics.registerMetric('groupcache_node_max_bytes', { help: 'Bytes that all groups of this node may take together.', calculate: maxBytes })
-    metrics.registerMetricGroup('groupcache_version_info', { label: 'version', help: 'Always 1: the version of groupcache is the label.', calculate: () => ({ [VERSION]: 1 }) })
-    metrics.registerMetricGroup('groupcache_cluster_info', { label: 'cluster', help: 'Always 1: the name of the cluster is the label.', calculate: () => ({ [cluster]: 1 }) })
-    metrics.registerMetricGroup('groupcache_members', { label: 'state', help: 'Members that this node sees, itself included.', calculate: () => countStates(members()) })
-    metrics.registerMetric('groupcache_missing_members', { help: 'Members that died, as this node saw it, and are neither back nor replaced.', calculate: missing })
-    metrics.registerMetric('groupcache_ring_share', { help: 'Part of the keys that this node owns, from 0 to 1.', calculate: share })
-    metrics.registerMetric('groupcache_weight', { help: 'Weight of this node on the ring; 0 = it only asks.', calculate: () => weight })
-    this.#ownerLoads = metrics.registerHistogramGroup('groupcache_owner_load_duration_seconds', { label: 'outcome', help: 'Loads of keys that this node owns.', buckets: LOAD_BUCKETS })
-    this.#standInLoads = metrics.registerHistogramGroup('groupcache_stand_in_load_duration_seconds', { label: 'outcome', help: 'Loads in place of an owner that could not.', buckets: LOAD_BUCKETS })
-    this.#waits = metrics.registerHistogram('groupcache_get_wait_seconds', { help: 'Time for which callers waited whose value was not in the memory of their process.', buckets: LOAD_BUCKETS })
-    this.#requests = metrics.registerHistogramGroup('groupcache_rpc_duration_seconds', { label: 'request', help: 'Requests to other members until they were answered; a ping is a probe\'s round trip.', buckets: REQUEST_BUCKETS })
-    this.#requestErrors = metrics.registerCounterGroup('groupcache_rpc_errors_total', { label: 'request', help: 'Requests to other members that failed, or were not answered.' })
-    this.#memberEvents = metrics.registerCounterGroup('groupcache_member_events_total', { label: 'event', help: 'Members that joined, left or failed, and changes of the ring.' })
-    this.#handedOver = metrics.registerCounterGroup('groupcache_hand_over_keys_total', { label: 'step', help: 'Keys offered to their new owners, and those that these took.' })
+    metrics.registerMetricGroup('groupcache_max_bytes', {
+      label: 'group',
+      help: 'Bytes that the group may take on this node.',
+      calculate: () => mapValues(figures(), ({ maxBytes }) => maxBytes)
+    })
+    metrics.registerMetric('groupcache_node_max_bytes', {
+      help: 'Bytes that all groups of this node may take together.',
+      calculate: maxBytes
+    })
+    metrics.registerMetricGroup('groupcache_version_info', {
+      label: 'version',
+      help: 'Always 1: the version of groupcache is the label.',
+      calculate: () => ({ [VERSION]: 1 })
+    })
+    metrics.registerMetricGroup('groupcache_cluster_info', {
+      label: 'cluster',
+      help: 'Always 1: the name of the cluster is the label.',
+      calculate: () => ({ [cluster]: 1 })
+    })
+    metrics.registerMetricGroup('groupcache_members', {
+      label: 'state',
+      help: 'Members that this node sees, itself included.',
+      calculate: () => countStates(members())
+    })
+    metrics.registerMetric('groupcache_missing_members', {
+      help: 'Members that died, as this node saw it, and are neither back nor replaced.',
+      calculate: missing
+    })
+    metrics.registerMetric('groupcache_ring_share', {
+      help: 'Part of the keys that this node owns, from 0 to 1.',
+      calculate: share
+    })
+    metrics.registerMetric('groupcache_weight', {
+      help: 'Weight of this node on the ring; 0 = it only asks.',
+      calculate: () => weight
+    })
+    this.#ownerLoads = metrics.registerHistogramGroup('groupcache_owner_load_duration_seconds', {
+      label: 'outcome',
+      help: 'Loads of keys that this node owns.',
+      buckets: LOAD_BUCKETS
+    })
+    this.#standInLoads = metrics.registerHistogramGroup('groupcache_stand_in_load_duration_seconds', {
+      label: 'outcome',
+      help: 'Loads in place of an owner that could not.',
+      buckets: LOAD_BUCKETS
+    })
+    this.#waits = metrics.registerHistogram('groupcache_get_wait_seconds', {
+      help: 'Time for which callers waited whose value was not in the memory of their process.',
+      buckets: LOAD_BUCKETS
+    })
+    this.#requests = metrics.registerHistogramGroup('groupcache_rpc_duration_seconds', {
+      label: 'request',
+      help: "Requests to other members until they were answered; a ping is a probe's round trip.",
+      buckets: REQUEST_BUCKETS
+    })
+    this.#requestErrors = metrics.registerCounterGroup('groupcache_rpc_errors_total', {
+      label: 'request',
+      help: 'Requests to other members that failed, or were not answered.'
+    })
+    this.#memberEvents = metrics.registerCounterGroup('groupcache_member_events_total', {
+      label: 'event',
+      help: 'Members that joined, left or failed, and changes of the ring.'
+    })
+    this.#handedOver = metrics.registerCounterGroup('groupcache_hand_over_keys_total', {
+      label: 'step',
+      help: 'Keys offered to their new owners, and those that these took.'
+    })
     // starts the counters at 0, because a rate misses the event that creates a counter
     this.#requestErrors.increment(Object.fromEntries(REQUESTS.map(name => [name, 0])))
     this.#memberEvents.increment({ join: 0, leave: 0, fail: 0, ring_change: 0 })
@@ -159,38 +252,84 @@ export class NodeMetrics implements Observer {
   }
 
   handOver ({ offered, taken, isDone }: HandOverProgress): void {
-    this.#handedOver.increment({ offered: this.#increments.of('offered', offered), taken: this.#increments.of('taken', taken) })
+    this.#handedOver.increment({
+      offered: this.#increments.of('offered', offered),
+      taken: this.#increments.of('taken', taken)
+    })
     // the next hand-over counts from 0
     if (isDone) this.#increments.forget('offered', 'taken')
   }
 
-  /** Increments the counters by hand. Calculated counters would not do: some implementations expect the total from them, and others the increase. */
-  #count (counters: ReadonlyArray<{ statistic: keyof typeof COUNTERS, counter: CounterGroup }>, results: CounterGroup, groups: GroupcacheStats['groups']): void {
+  /**
+   * Increments the counters by hand. Calculated counters would not do: some implementations expect the total from them,
+   * and others the increase.
+   */
+  #count (
+    counters: ReadonlyArray<{ statistic: keyof typeof COUNTERS; counter: CounterGroup }>,
+    results: CounterGroup,
+    groups: GroupcacheStats['groups']
+  ): void {
     // resets the totals of a closed group, because a new group may take its name
-    for (const name of this.#ofGroups.keys()) if (!Object.hasOwn(groups, name)) this.#ofGroups.set(name, new Increments())
+    for (const name of this.#ofGroups.keys()) {
+      if (!Object.hasOwn(groups, name)) this.#ofGroups.set(name, new Increments())
+    }
     for (const name of Object.keys(groups)) if (!this.#ofGroups.has(name)) this.#ofGroups.set(name, new Increments())
-    const added = (name: string, what: string, sum: number): number => (this.#ofGroups.get(name) as Increments).of(what, sum)
-    for (const { statistic, counter } of counters) counter.increment(mapValues(groups, (group, name) => added(name, statistic, group[statistic])))
-    for (const [name, group] of Object.entries(groups)) results.increment(mapValues(resultsOf(group), (sum, result) => added(name, result, sum)))
+    const added = (name: string, what: string, sum: number): number =>
+      (this.#ofGroups.get(name) as Increments).of(what, sum)
+    for (const { statistic, counter } of counters) {
+      counter.increment(mapValues(groups, (group, name) => added(name, statistic, group[statistic])))
+    }
+    for (const [name, group] of Object.entries(groups)) {
+      results.increment(mapValues(resultsOf(group), (sum, result) => added(name, result, sum)))
+    }
   }
 
   /** Call this after {@link NodeMetrics.#count}, which registers new groups. */
-  #countMore (counters: ReadonlyArray<{ figure: keyof typeof MORE_COUNTERS, counter: CounterGroup }>, groups: ReturnType<NodeMetricsInit['figures']>): void {
-    for (const { figure, counter } of counters) counter.increment(mapValues(groups, (group, name) => this.#ofGroups.get(name)?.of(figure, group[figure]) ?? 0))
+  #countMore (
+    counters: ReadonlyArray<{ figure: keyof typeof MORE_COUNTERS; counter: CounterGroup }>,
+    groups: ReturnType<NodeMetricsInit['figures']>
+  ): void {
+    for (const { figure, counter } of counters) {
+      counter.increment(mapValues(groups, (group, name) => this.#ofGroups.get(name)?.of(figure, group[figure]) ?? 0))
+    }
   }
 }
 
 /** Each worker of node:cluster sees the same members: they are not to be added up. */
-const AGGREGATORS = { groupcache_members: 'max', groupcache_missing_members: 'max', groupcache_version_info: 'max', groupcache_cluster_info: 'max' } as const
+const AGGREGATORS = {
+  groupcache_members: 'max',
+  groupcache_missing_members: 'max',
+  groupcache_version_info: 'max',
+  groupcache_cluster_info: 'max'
+} as const
 
-/** Starts a histogram's series at 0. libp2p's interface cannot do that, but its Prometheus implementation holds a histogram of prom-client, which can. */
+/**
+ * Starts a histogram's series at 0. libp2p's interface cannot do that, but its Prometheus implementation holds a
+ * histogram of prom-client, which can.
+ */
 function startAtZero (group: HistogramGroup, label: string, values: readonly string[]): void {
   const { histogram } = group as { histogram?: Partial<Pick<PrometheusHistogram, 'zero'>> }
   for (const value of values) histogram?.zero?.({ [label]: value })
 }
 
-function resultsOf ({ mainHits, staleHits, hotHits, joined, peerHits, loaded, misses }: GroupStats): Record<string, number> {
-  return { main: mainHits - staleHits, stale: staleHits, hot: hotHits, joined, peer: peerHits, load: loaded, miss: misses }
+function resultsOf ({
+  mainHits,
+  staleHits,
+  hotHits,
+  joined,
+  peerHits,
+  loaded,
+  misses
+}: GroupStats): Record<string, number> {
+  return {
+    main: mainHits - staleHits,
+    stale: staleHits,
+    hot: hotHits,
+    joined,
+    peer: peerHits,
+    load: loaded,
+    miss: misses
+  }
 }
 
 function countStates (members: readonly Member[]): Record<string, number> {

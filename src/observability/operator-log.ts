@@ -1,5 +1,6 @@
-// Logs, one line each, what an operator on call has to know: who died, came back or left, which loader fails, which group has too little memory, and
-// who cannot be reached from here (cluster/network-warnings.ts). Each line is a warning of Node, unless the application passes its own log. A quiet day has a handful of lines.
+// Logs, one line each, what an operator on call has to know: who died, came back or left, which loader fails, which
+// group has too little memory, and who cannot be reached from here (cluster/network-warnings.ts). Each line is a
+// warning of Node, unless the application passes its own log. A quiet day has a handful of lines.
 
 import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../rpc/addresses.js'
@@ -44,8 +45,18 @@ export class OperatorLog {
     this.#init = init
   }
 
-  /** @param before - the member that died whose place this one takes @param left - members that there are now @param keepers - those of them that own keys */
-  member (kind: MemberEvent['kind'], member: Pick<Member, 'name'> & Partial<Member>, before: Replaced | undefined, left: number, keepers = left): void {
+  /**
+   * @param before - the member that died whose place this one takes
+   * @param left - members that there are now
+   * @param keepers - those of them that own keys
+   */
+  member (
+    kind: MemberEvent['kind'],
+    member: Pick<Member, 'name'> & Partial<Member>,
+    before: Replaced | undefined,
+    left: number,
+    keepers = left
+  ): void {
     const { displayName: name = member.name, peerId, multiaddrs = [], weight = 1 } = member
     // not show(), which would not print the long name of a pod
     const who = `member ${JSON.stringify(name)}`
@@ -53,12 +64,33 @@ export class OperatorLog {
     const count = `${left} ${left === 1 ? 'member' : 'members'}`
     const address = multiaddrs.find(each => !isLoopback(each)) ?? multiaddrs[0]
     const where = address === undefined ? '' : ` at ${hostAndPort(address)}`
-    if (kind === 'fail') this.#say('warn', 'GROUPCACHE_MEMBER_DIED', `${who}${where} died: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`, fields)
+    if (kind === 'fail') {
+      this.#say(
+        'warn',
+        'GROUPCACHE_MEMBER_DIED',
+        `${who}${where} died: ${weight === 0 ? 'it had no keys' : heirs(keepers)}`,
+        fields
+      )
+    }
     // a graceful departure is routine, so it is not worth a warning of Node
-    if (kind === 'leave' && this.#init.log !== undefined) this.#say('info', 'GROUPCACHE_MEMBER_LEFT', `${who} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`, fields)
+    if (kind === 'leave' && this.#init.log !== undefined) {
+      this.#say(
+        'info',
+        'GROUPCACHE_MEMBER_LEFT',
+        `${who} has left: ${count} ${left === 1 ? 'remains' : 'remain'}`,
+        fields
+      )
+    }
     if (kind !== 'join' || before === undefined) return
     const ago = duration(before.ago)
-    this.#say('info', 'GROUPCACHE_MEMBER_BACK', before.name === name ? `${who} is back after ${ago}: ${count}` : `${who} takes the place of ${JSON.stringify(before.name)}, which died ${ago} ago: ${count}`, fields)
+    this.#say(
+      'info',
+      'GROUPCACHE_MEMBER_BACK',
+      before.name === name
+        ? `${who} is back after ${ago}: ${count}`
+        : `${who} takes the place of ${JSON.stringify(before.name)}, which died ${ago} ago: ${count}`,
+      fields
+    )
   }
 
   /** Logs troubles of the groups. Call this every few seconds. */
@@ -68,7 +100,9 @@ export class OperatorLog {
       this.#loader(group, now)
       this.#memory(group, now)
     }
-    for (const troubles of [this.#failing, this.#small]) for (const name of troubles.keys()) if (!groups.some(group => group.name === name)) troubles.delete(name)
+    for (const troubles of [this.#failing, this.#small]) {
+      for (const name of troubles.keys()) if (!groups.some(group => group.name === name)) troubles.delete(name)
+    }
   }
 
   /** Logs a warning for another part of this node. */
@@ -98,7 +132,12 @@ export class OperatorLog {
       }[trouble], { group: name })
     } else if (before !== undefined && now - before.seen >= CALM) {
       this.#failing.delete(name)
-      this.#say('info', 'GROUPCACHE_LOADER_WELL', `the loader of group ${show(name)} is well again, after ${duration(before.seen - before.since)} and ${(loadErrors - before.errors).toLocaleString('en')} failed loads`, { group: name })
+      this.#say(
+        'info',
+        'GROUPCACHE_LOADER_WELL',
+        `the loader of group ${show(name)} is well again, after ${duration(before.seen - before.since)} and ${(loadErrors - before.errors).toLocaleString('en')} failed loads`,
+        { group: name }
+      )
     }
   }
 
@@ -106,7 +145,14 @@ export class OperatorLog {
     const { name, maxBytes, recentAgain, recentGets, recentServed = 0, recentMs } = group
     const before = this.#small.get(name)
     if (isTooSmall({ recentAgain, recentGets: Math.max(recentGets, recentServed) }, before !== undefined)) {
-      if (before === undefined) this.#say('warn', 'GROUPCACHE_MEMORY_SMALL', `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} values a second are dropped for room and loaded again. Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`, { group: name })
+      if (before === undefined) {
+        this.#say(
+          'warn',
+          'GROUPCACHE_MEMORY_SMALL',
+          `group ${show(name)} has too little memory: ${Math.ceil((recentAgain / recentMs) * 1_000)} values a second are dropped for room and loaded again. Raise its maxBytes, now ${Math.round((maxBytes / MiB) * 10) / 10} MiB`,
+          { group: name }
+        )
+      }
       this.#small.set(name, { since: now, seen: now, errors: 0 })
     } else if (before !== undefined && now - before.seen >= 20 * CALM) {
       this.#small.delete(name)
@@ -122,7 +168,13 @@ export class OperatorLog {
     if (log === false) return
     if (log === undefined) this.#emitByNode(level, code, line)
     // all members tell of the same event, so a log that throws or rejects would end all their processes at once
-    else Promise.resolve(`groupcache: ${line}`).then((text): unknown => withFields(log, { code, cluster, ...fields })[level](text)).catch(() => { this.#emitByNode(level, code, line) })
+    else {
+      Promise.resolve(`groupcache: ${line}`)
+        .then((text): unknown => withFields(log, { code, cluster, ...fields })[level](text))
+        .catch(() => {
+          this.#emitByNode(level, code, line)
+        })
+    }
   }
 
   #emitByNode (level: 'info' | 'warn', code: string, line: string): void {
@@ -132,12 +184,17 @@ export class OperatorLog {
 }
 
 /** pino takes fields before the message and winston after it, but both have child loggers that add them. */
-function withFields (log: GroupcacheLog & { child?: (fields: object) => GroupcacheLog }, fields: object): GroupcacheLog {
+function withFields (
+  log: GroupcacheLog & { child?: (fields: object) => GroupcacheLog },
+  fields: object
+): GroupcacheLog {
   return typeof log.child === 'function' ? log.child(fields) : log
 }
 
 function heirs (count: number): string {
-  return count === 0 ? 'no member that keeps values is left' : `${count} ${count === 1 ? 'member now answers' : 'members now answer'} for its keys`
+  return count === 0
+    ? 'no member that keeps values is left'
+    : `${count} ${count === 1 ? 'member now answers' : 'members now answer'} for its keys`
 }
 
 function percent (part: number, whole: number): string {

@@ -1,4 +1,5 @@
-// Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one member, or for several together.
+// Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one
+// member, or for several together.
 
 import { Waits } from '../read/flights.js'
 import type { Figures, WaitCounts } from '../rpc/wire/figures.js'
@@ -22,7 +23,16 @@ export interface Rates {
 
 const NAMES = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors'] as const
 /** The rates of a time without gets. */
-export const NOTHING: Rates = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0, cached: 0, median: null, p99: null }
+export const NOTHING: Rates = {
+  gets: 0,
+  hits: 0,
+  loads: 0,
+  loadErrors: 0,
+  peerErrors: 0,
+  cached: 0,
+  median: null,
+  p99: null
+}
 
 export type Totals = Record<typeof NAMES[number], number>
 
@@ -45,12 +55,18 @@ export class Sum {
   isEmpty = true
 
   /** @param seconds - the time from `from` to `to` */
-  add (from: Totals & { waits: WaitCounts }, to: Totals & { waits: WaitCounts, cached: number }, seconds: number): void {
+  add (
+    from: Totals & { waits: WaitCounts },
+    to: Totals & { waits: WaitCounts; cached: number },
+    seconds: number
+  ): void {
     this.isEmpty = false
     for (const name of NAMES) this.rates[name] += Math.max(0, to[name] - from[name]) / seconds
     this.rates.cached += to.cached
     const before = new Map(from.waits)
-    for (const [bucket, count] of to.waits) this.#waits[bucket] = (this.#waits[bucket] ?? 0) + Math.max(0, count - (before.get(bucket) ?? 0)) / seconds
+    for (const [bucket, count] of to.waits) {
+      this.#waits[bucket] = (this.#waits[bucket] ?? 0) + Math.max(0, count - (before.get(bucket) ?? 0)) / seconds
+    }
   }
 
   done (): Rates {

@@ -1,5 +1,6 @@
-// Hooks for tracing and metrics. Tracers and debuggers subscribe to channels of node:diagnostics_channel by name. Without a subscriber to `start` nothing is
-// traced, and the only cost is the check for one. Metrics pass in an Observer; without one nothing is timed.
+// Hooks for tracing and metrics. Tracers and debuggers subscribe to channels of node:diagnostics_channel by name.
+// Without a subscriber to `start` nothing is traced, and the only cost is the check for one. Metrics pass in an
+// Observer; without one nothing is timed.
 
 import { AsyncResource } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
@@ -8,7 +9,10 @@ import { tracingChannel } from 'node:diagnostics_channel'
 export interface GetTrace {
   readonly group: string
   readonly key: string
-  /** Source of the value: this process's main or hot cache, or a flight that the get joined or began. Set before the get ends. */
+  /**
+   * Source of the value: this process's main or hot cache, or a flight that the get joined or began. Set before the get
+   * ends.
+   */
   from?: 'main' | 'hot' | 'joined' | 'begun'
 }
 
@@ -16,7 +20,12 @@ export interface GetTrace {
 export interface GetManyTrace { readonly group: string, readonly keys: readonly string[] }
 
 /** A run of the loader. */
-export interface LoadTrace { readonly group: string, readonly key: string, readonly isOwner: boolean, readonly keys?: readonly string[] }
+export interface LoadTrace {
+  readonly group: string
+  readonly key: string
+  readonly isOwner: boolean
+  readonly keys?: readonly string[]
+}
 
 /** The W3C trace context that travels with a request. A context of more than 1,024 bytes is not sent. */
 export interface Carrier { traceparent?: string, tracestate?: string }
@@ -36,7 +45,12 @@ export interface RpcTrace {
 export type ServeTrace = RpcTrace
 
 /** A removal or a `set`, which applies to all members. */
-export interface RemoveTrace { readonly group: string, readonly kind: 'keys' | 'tag' | 'all' | 'set', readonly keys?: readonly string[], readonly tag?: string }
+export interface RemoveTrace {
+  readonly group: string
+  readonly kind: 'keys' | 'tag' | 'all' | 'set'
+  readonly keys?: readonly string[]
+  readonly tag?: string
+}
 
 interface TraceChannel<T> {
   readonly hasSubscribers: boolean
@@ -45,8 +59,12 @@ interface TraceChannel<T> {
   unsubscribe (listener: (trace: unknown) => void): void
 }
 
-/** Node's TracingChannel. Declared here because versions of `@types/node` differ in the order of its type parameters. */
-export interface TraceChannels<T extends object> extends Readonly<Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', TraceChannel<T>>> {
+/**
+ * Node's TracingChannel. Declared here because versions of `@types/node` differ in the order of its type parameters.
+ */
+export interface TraceChannels<T extends object> extends Readonly<
+  Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', TraceChannel<T>>
+> {
   tracePromise<R>(work: () => Promise<R>, trace: T): Promise<R>
 }
 
@@ -61,17 +79,27 @@ export const RPC = channelOf<RpcTrace>('groupcache:rpc')
 export const SERVE = channelOf<ServeTrace>('groupcache:serve')
 export const REMOVE = channelOf<RemoveTrace>('groupcache:remove')
 
-/** A subscriber to `start` may put a wrapper on a trace under this key; the work then runs inside the wrapper. (Versions of Node differ in how they enter a store that is bound to the channel.) */
+/**
+ * A subscriber to `start` may put a wrapper on a trace under this key; the work then runs inside the wrapper. (Versions
+ * of Node differ in how they enter a store that is bound to the channel.)
+ */
 export const WITHIN = Symbol.for('groupcache: within')
 
 export interface Within { [WITHIN]?: <R>(work: () => R) => R }
 
 /** Runs `work`, and publishes its start and end on a channel. */
-export function traced<T extends object, R> (channel: TraceChannels<T>, work: () => Promise<R>, trace: T & Within): Promise<R> {
+export function traced<T extends object, R> (
+  channel: TraceChannels<T>,
+  work: () => Promise<R>,
+  trace: T & Within
+): Promise<R> {
   return channel.tracePromise(() => trace[WITHIN]?.(work) ?? work(), trace)
 }
 
-/** Binds a callback to the current async context, because the end of other work will call it. Costs nothing if loads are not traced. */
+/**
+ * Binds a callback to the current async context, because the end of other work will call it. Costs nothing if loads are
+ * not traced.
+ */
 export function inThisContext<A extends unknown[], R> (work: (...args: A) => R): (...args: A) => R {
   return LOAD.start.hasSubscribers ? AsyncResource.bind(work) : work
 }
@@ -95,7 +123,10 @@ export function finish<T extends object> (channel: TraceChannels<T>, trace: T, e
 /** How a run of the loader ended; 'left' = nobody waited any more. */
 export type LoadOutcome = 'ok' | 'error' | 'timeout' | 'left'
 
-/** What members ask each other for: 'get', 'moved' = a value of a former owner, 'look', or the name of a kind in rpc/wire/messages.ts. */
+/**
+ * What members ask each other for: 'get', 'moved' = a value of a former owner, 'look', or the name of a kind in
+ * rpc/wire/messages.ts.
+ */
 export type RequestKind = string
 
 /** No method may throw. Times are milliseconds. */

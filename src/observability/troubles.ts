@@ -1,20 +1,29 @@
-// The rules by which the page, `groupcache check` and the log decide that a group is in trouble. They look at what callers got over half a minute, so that
-// one bad record, one slow second or a cache that is simply full does not count as trouble.
+// The rules by which the page, `groupcache check` and the log decide that a group is in trouble. They look at what
+// callers got over half a minute, so that one bad record, one slow second or a cache that is simply full does not count
+// as trouble.
 
 import type { GroupFigures } from '../rpc/wire/figures.js'
 
 /** The figures of one member, or the sums of several. */
-export type GroupFacts = Pick<GroupFigures, 'recentGets' | 'recentFailed' | 'recentAgain' | 'failedAgo' | 'failedKeys' | 'running' | 'unanswered' | 'missed'> & {
+export type GroupFacts = Pick<
+  GroupFigures,
+  'recentGets' | 'recentFailed' | 'recentAgain' | 'failedAgo' | 'failedKeys' | 'running' | 'unanswered' | 'missed'
+> & {
   /** How many members these figures cover. */
   readonly members: number
 }
 
-/** 'outage': no load brings a value any more. 'hanging': none comes to an end. 'failing': some fail, and callers notice. */
+/**
+ * 'outage': no load brings a value any more. 'hanging': none comes to an end. 'failing': some fail, and callers notice.
+ */
 type LoaderTrouble = 'outage' | 'hanging' | 'failing'
 
 /** Least number of keys that must fail, or be waited for, in an outage. */
 const OUTAGE_KEYS = 5
-/** Least number of expected values that must fail to arrive in an outage. Such a gap happens by chance once in some hundred thousand times; each member may miss one or two anyway. */
+/**
+ * Least number of expected values that must fail to arrive in an outage. Such a gap happens by chance once in some
+ * hundred thousand times; each member may miss one or two anyway.
+ */
 const MISSED = { least: 12, perMember: 2 }
 /** This many missed values may be the start of an outage, so 'failing' is not reported yet, for at most `ms`. */
 const UNCLEAR = { least: 3, ms: 4_000 }
@@ -28,7 +37,10 @@ const LOADED_AGAIN = { part: 0.1, least: 30 }
 const OVER = 0.5
 
 /** @param was - the group was in trouble a moment ago */
-export function loaderTrouble ({ members, recentGets, recentFailed, failedAgo, failedKeys, running, unanswered, missed }: GroupFacts, was = false): LoaderTrouble | undefined {
+export function loaderTrouble (
+  { members, recentGets, recentFailed, failedAgo, failedKeys, running, unanswered, missed }: GroupFacts,
+  was = false
+): LoaderTrouble | undefined {
   const byChance = MISSED.perMember * members
   const isMissed = missed >= MISSED.least + byChance
   const fails = failedAgo > 0 && failedAgo <= FAILS_NO_MORE
@@ -36,11 +48,16 @@ export function loaderTrouble ({ members, recentGets, recentFailed, failedAgo, f
   // callers may have given up on some: those count as failed, without a reason
   if (isMissed && running + failedKeys >= OUTAGE_KEYS && unanswered >= HANGS_AFTER) return 'hanging'
   if (!fails || (!was && missed >= UNCLEAR.least + byChance && unanswered < UNCLEAR.ms)) return undefined
-  return recentFailed >= FAILING.least && recentFailed >= FAILING.part * (was ? OVER : 1) * recentGets ? 'failing' : undefined
+  return recentFailed >= FAILING.least && recentFailed >= FAILING.part * (was ? OVER : 1) * recentGets
+    ? 'failing'
+    : undefined
 }
 
 /** Whether a group has so little memory that it loads again what it has just dropped. @param was - as above */
-export function isTooSmall ({ recentGets, recentAgain }: Pick<GroupFacts, 'recentGets' | 'recentAgain'>, was = false): boolean {
+export function isTooSmall (
+  { recentGets, recentAgain }: Pick<GroupFacts, 'recentGets' | 'recentAgain'>,
+  was = false
+): boolean {
   const factor = was ? OVER : 1
   return recentAgain >= LOADED_AGAIN.least * factor && recentAgain >= LOADED_AGAIN.part * factor * recentGets
 }

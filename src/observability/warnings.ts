@@ -1,4 +1,5 @@
-// Problems that an operator must see even without a log. Each is a Node warning, emitted once per process. `node --disable-warning=<code>` silences a warning.
+// Problems that an operator must see even without a log. Each is a Node warning, emitted once per process.
+// `node --disable-warning=<code>` silences a warning.
 
 import { isLoopback } from '../transport/ip-ranges.js'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -16,7 +17,12 @@ export class Warnings {
   /** Warns that anybody who can reach this node can join. Silent if the node listens on loopback only. */
   openDoor (listen: readonly string[]): void {
     const open = listen.filter(isOpen)
-    if (open.length > 0) this.#once('GROUPCACHE_NO_SECRET', `anybody who can reach ${open.join(', ')} can join this cache, read it and change it: give all nodes the same \`secret\``)
+    if (open.length > 0) {
+      this.#once(
+        'GROUPCACHE_NO_SECRET',
+        `anybody who can reach ${open.join(', ')} can join this cache, read it and change it: give all nodes the same \`secret\``
+      )
+    }
   }
 
   /** A node with a wrong secret would otherwise stay alone without a word. @returns the refusal in `err`, if any */
@@ -34,17 +40,26 @@ export class Warnings {
 
   /** Two applications without a cluster name are in reach of each other. */
   otherApplication (own: string | undefined, other: string): void {
-    this.#once('GROUPCACHE_OTHER_APPLICATION', `a cache of another application, ${show(other)}, is in reach of this one, ${show(own)}, and they keep apart: give each application's caches a \`cluster\` name of its own, or both the same one if they are to share their values`)
+    this.#once(
+      'GROUPCACHE_OTHER_APPLICATION',
+      `a cache of another application, ${show(other)}, is in reach of this one, ${show(own)}, and they keep apart: give each application's caches a \`cluster\` name of its own, or both the same one if they are to share their values`
+    )
   }
 
   /** Two caches without a cluster name in this process have different loaders for one group. */
   otherLoader (group: string): void {
-    this.#once('GROUPCACHE_OTHER_LOADER', `two caches of this process have different loaders for their group ${show(group)}, and keep its values apart: give each cache a \`cluster\` name of its own, or both the same one if they are to share their values`)
+    this.#once(
+      'GROUPCACHE_OTHER_LOADER',
+      `two caches of this process have different loaders for their group ${show(group)}, and keep its values apart: give each cache a \`cluster\` name of its own, or both the same one if they are to share their values`
+    )
   }
 
   /** All members have weight 0, so none keeps values. */
   nobodyKeeps (cluster: string): void {
-    this.#once('GROUPCACHE_NOBODY_KEEPS', `no member of cluster ${show(cluster)} keeps values, since all in reach have \`weight: 0\`, so each process loads and keeps its own, and removals and sets are rejected: start one with another \`weight\`, or a store, by \`groupcache store\` or \`createGroupcache({ store: true })\``)
+    this.#once(
+      'GROUPCACHE_NOBODY_KEEPS',
+      `no member of cluster ${show(cluster)} keeps values, since all in reach have \`weight: 0\`, so each process loads and keeps its own, and removals and sets are rejected: start one with another \`weight\`, or a store, by \`groupcache store\` or \`createGroupcache({ store: true })\``
+    )
   }
 
   #once (code: string, message: string): void {

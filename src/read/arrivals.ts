@@ -1,5 +1,5 @@
-// Fetches values from former owners, many per request: the keys that gets want in one tick, and the keys that a member offers. A removal during the request discards only the
-// values that it names.
+// Fetches values from former owners, many per request: the keys that gets want in one tick, and the keys that a member
+// offers. A removal during the request discards only the values that it names.
 
 import { rightAfter } from '../util/clock.js'
 import { FEW_KEYS, MAX_ASKED_UNITS } from '../util/constants.js'
@@ -32,7 +32,8 @@ export class Arrivals {
    * Asks former owners for the values of keys that this member owns now and does not have.
    *
    * @param from - the member to ask first. @default the one that most likely has the value
-   * @returns undefined = there is nobody to ask; else a promise of the questions that cover the keys, which resolves when all are answered
+   * @returns undefined = there is nobody to ask; else a promise of the questions that cover the keys, which resolves
+   * when all are answered
    */
   expect (keys: readonly string[], from?: string): Promise<readonly Question[]> | undefined {
     const { former, isWanted } = this.#init
@@ -129,7 +130,10 @@ export class Arrivals {
     this.onRingChange(() => false)
   }
 
-  /** Detaches the keys that went to another member, which may remove them. @param isOwner - whether this member owns a key now */
+  /**
+   * Detaches the keys that went to another member, which may remove them.
+   * @param isOwner - whether this member owns a key now
+   */
   onRingChange (isOwner: (key: string) => boolean): void {
     for (const { keys, removed } of this.#pending) {
       for (const key of keys) {

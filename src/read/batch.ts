@@ -1,5 +1,6 @@
-// A batch gets many keys with one promise, and asks each owner in one request for the values that it has in memory. The other keys become single gets. Many of those
-// begin in one tick, so that the keys of one owner travel together. A batch runs no more gets at a time than members work on, so a long batch is slow instead of being refused.
+// A batch gets many keys with one promise, and asks each owner in one request for the values that it has in memory. The
+// other keys become single gets. Many of those begin in one tick, so that the keys of one owner travel together. A
+// batch runs no more gets at a time than members work on, so a long batch is slow instead of being refused.
 
 import { nextRound } from '../util/clock.js'
 import { MAX_ASKED_UNITS, MAX_BATCH_KEYS } from '../util/constants.js'
@@ -35,7 +36,10 @@ export class Batch<V> implements Listener<Entry<V>> {
   #isBeginning = false
   /** The batch asks its group once for all keys that begin together. */
   #mayAskMany: boolean | undefined
-  /** How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may loads. */
+  /**
+   * How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may
+   * loads.
+   */
   #mayBegin = MAX_BATCH_KEYS
   /** The batch has failed or was aborted: nobody waits for the remaining keys. */
   #isOver = false
@@ -57,7 +61,8 @@ export class Batch<V> implements Listener<Entry<V>> {
   /** Starts the batch; call it once. An invalid key fails like any other key. */
   begin (): void {
     if (this.#left === 0) this.#resolve()
-    // a Set takes half the time of the Map in #findRepeated(). With `clone`, readers may change values, so each occurrence of a key gets its own
+    // a Set takes half the time of the Map in #findRepeated(). With `clone`, readers may change values, so each
+    // occurrence of a key gets its own
     const isEachOnce = this.#group.settings.clone !== false || new Set(this.#keys).size === this.#keys.length
     if (isEachOnce) this.#waiting = countdown(this.#keys.length)
     else this.#waiting = this.#findRepeated().reverse()
@@ -78,7 +83,10 @@ export class Batch<V> implements Listener<Entry<V>> {
     return [...firsts.values()]
   }
 
-  /** Begins keys up to the limit, once at most half of the limit is under way. Keys begun a few at a time would each cost a request. */
+  /**
+   * Begins keys up to the limit, once at most half of the limit is under way. Keys begun a few at a time would each
+   * cost a request.
+   */
   #beginSome (): void {
     if (this.#isBeginning || this.#mayBegin === 0 || !this.#hasRoom) return
     this.#isBeginning = true
@@ -101,7 +109,8 @@ export class Batch<V> implements Listener<Entry<V>> {
     for (const part of this.#parts.values()) part.ask()
     this.#parts.clear()
     this.#isBeginning = false
-    // keys that were refused at once have made room, and there may be no running get whose end would begin the next keys
+    // keys that were refused at once have made room, and there may be no running get whose end would begin the next
+    // keys
     if (this.#mayBegin > 0 && !this.#hasRoom) return
     this.#mayBegin = 0
     nextRound(() => {
@@ -236,7 +245,9 @@ export class Batch<V> implements Listener<Entry<V>> {
   }
 
   get outcomes (): Array<PromiseSettledResult<V>> {
-    return Array.from(this.#values, (value, i) => this.#failures.has(i) ? { status: 'rejected', reason: this.#failures.get(i) } : { status: 'fulfilled', value })
+    return Array.from(this.#values, (value, i) =>
+      this.#failures.has(i) ? { status: 'rejected', reason: this.#failures.get(i) } : { status: 'fulfilled', value }
+    )
   }
 }
 

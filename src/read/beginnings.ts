@@ -5,14 +5,24 @@ interface Weighed { readonly key: string, readonly cost: number }
 /** The size and number of the values whose keys share a beginning. */
 interface Beginning { readonly beginning: string, readonly bytes: number, readonly items: number }
 
-/** Matches `user:` in `user:42`, `https://shop.example/products/` in a URL, `order` in `order42`; '' if a key begins with a digit. */
+/**
+ * Matches `user:` in `user:42`, `https://shop.example/products/` in a URL, `order` in `order42`; '' if a key begins
+ * with a digit.
+ */
 const BEGINNING = /^(?:[a-z]+:\/\/[^/]*\/)?(?:[^\d:/|?#.,;=]*[:/|?#.,;=]|[^\d:/|?#.,;=]*(?=\d)|)/i
 /** A beginning is cut to this many characters. */
 const MAX_LENGTH = 100
 
-/** Scales a sample of the values up to the group's totals, `items` and `bytes`. @param most - how many beginnings to return, the heaviest first */
-export function beginningsOf (sample: readonly Weighed[], { items, bytes }: { items: number, bytes: number }, most: number): Beginning[] {
-  const found = new Map<string, { bytes: number, items: number }>()
+/**
+ * Scales a sample of the values up to the group's totals, `items` and `bytes`.
+ * @param most - how many beginnings to return, the heaviest first
+ */
+export function beginningsOf (
+  sample: readonly Weighed[],
+  { items, bytes }: { items: number; bytes: number },
+  most: number
+): Beginning[] {
+  const found = new Map<string, { bytes: number; items: number }>()
   let all = 0
   for (const { key, cost } of sample) {
     const beginning = (BEGINNING.exec(key)?.[0] ?? '').slice(0, MAX_LENGTH).toWellFormed()
@@ -22,6 +32,12 @@ export function beginningsOf (sample: readonly Weighed[], { items, bytes }: { it
     known.items++
     all += cost
   }
-  return [...found].map(([beginning, part]) => ({ beginning, bytes: Math.round(part.bytes * bytes / all), items: Math.round(part.items * items / sample.length) }))
-    .sort((a, b) => b.bytes - a.bytes).slice(0, most)
+  return [...found]
+    .map(([beginning, part]) => ({
+      beginning,
+      bytes: Math.round((part.bytes * bytes) / all),
+      items: Math.round((part.items * items) / sample.length)
+    }))
+    .sort((a, b) => b.bytes - a.bytes)
+    .slice(0, most)
 }

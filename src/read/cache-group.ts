@@ -13,7 +13,16 @@ import { Entry } from '../store/entry.js'
 import { GroupMemory } from '../store/group-memory.js'
 import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_KEY_BYTES, MAX_WAITING_GETS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
-import { CodecError, GroupNotFoundError, LoadCircleError, LoadError, OverloadedError, OwnerUnreachableError, isLoadFailure, messageOf } from '../api/errors.js'
+import {
+  CodecError,
+  GroupNotFoundError,
+  LoadCircleError,
+  LoadError,
+  OverloadedError,
+  OwnerUnreachableError,
+  isLoadFailure,
+  messageOf
+} from '../api/errors.js'
 import { reasonOf } from '../util/abort-signal.js'
 import { Flights } from './flights.js'
 import { stringsOf } from '../store/ascii-keys.js'
@@ -71,7 +80,9 @@ export interface CacheGroupInit<V> {
   memory?: NodeMemory | undefined
   /** Samples the gets of all groups of the node. */
   usage?: Usage | undefined
-  /** Called when the group begins to answer with old values because loading fails, and with undefined when that is over. */
+  /**
+   * Called when the group begins to answer with old values because loading fails, and with undefined when that is over.
+   */
   onOld?: ((old: OldAnswers | undefined) => void) | undefined
 }
 
@@ -94,10 +105,16 @@ type Hits = Pick<GroupStats, 'mainHits' | 'staleHits' | 'hotHits' | 'joined'>
 
 /** Milliseconds that a loader waits for a flight before this member looks for a circle through other processes. */
 const FOLLOW_AFTER = 100
-/** The owner may report a value that this member's get does not find: during a deploy that changes the codec, this member cannot read it. After more such misses than this, the caller makes its own value. */
+/**
+ * The owner may report a value that this member's get does not find: during a deploy that changes the codec, this
+ * member cannot read it. After more such misses than this, the caller makes its own value.
+ */
 const MOST_MISSES = 3
 
-/** Limits of {@link CacheGroup.holdings}: the largest values listed, the key beginnings listed, and the values sampled to find the beginnings. */
+/**
+ * Limits of {@link CacheGroup.holdings}: the largest values listed, the key beginnings listed, and the values sampled
+ * to find the beginnings.
+ */
 const MAX_LARGEST = 3
 const MAX_BEGINNINGS = 5
 const SURVEYED = 1_000
@@ -165,9 +182,33 @@ export class CacheGroup<V> implements Forgetful {
   readonly #reads: RemoteReads<V>
   /** The parts of batches that wait for an answer. */
   readonly #parts = new Set<Part>()
-  readonly #counts = { gets: 0, mainHits: 0, staleHits: 0, hotHits: 0, joined: 0, peerHits: 0, loaded: 0, misses: 0, peerGets: 0, peerErrors: 0, serverGets: 0 }
+  readonly #counts = {
+    gets: 0,
+    mainHits: 0,
+    staleHits: 0,
+    hotHits: 0,
+    joined: 0,
+    peerHits: 0,
+    loaded: 0,
+    misses: 0,
+    peerGets: 0,
+    peerErrors: 0,
+    serverGets: 0
+  }
 
-  constructor ({ cluster = '', name, settings, peers, clock, random, log, observer, memory, usage = new Usage(), onOld = () => {} }: CacheGroupInit<V>) {
+  constructor ({
+    cluster = '',
+    name,
+    settings,
+    peers,
+    clock,
+    random,
+    log,
+    observer,
+    memory,
+    usage = new Usage(),
+    onOld = () => {}
+  }: CacheGroupInit<V>) {
     this.name = name
     this.#cluster = cluster
     this.#peers = peers
@@ -177,17 +218,67 @@ export class CacheGroup<V> implements Forgetful {
     this.settings = settings
     this.#log = log
     this.encoder = new Encoder(name, settings)
-    this.#cache = new GroupMemory({ clock, node: memory, standing: peers.standing, ...settings, onOwned: key => { peers.stored(key) }, onDropped: (key, freshUntil) => { this.#loader.times.dropped.dropped(key, freshUntil, this.#cache.items) } })
+    this.#cache = new GroupMemory({
+      clock,
+      node: memory,
+      standing: peers.standing,
+      ...settings,
+      onOwned: key => {
+        peers.stored(key)
+      },
+      onDropped: (key, freshUntil) => {
+        this.#loader.times.dropped.dropped(key, freshUntil, this.#cache.items)
+      }
+    })
     this.#usage = usage
     this.#gets = new Flights(clock, usage.waits)
-    this.#gets.onGivenUp = reason => { this.givenUp(reason) }
-    const loader = this.#loader = new LocalLoader({ cluster, group: name, settings, encoder: this.encoder, clock, random, isOwner: key => peers.isOwner(key), isKnown: key => this.#cache.has(key), waiting: () => peers.members.length > 1 ? peers.network.waiting : undefined, previous: key => this.#previous(key), gets: () => this.#counts.gets + this.#counts.serverGets, observer })
+    this.#gets.onGivenUp = reason => {
+      this.givenUp(reason)
+    }
+    const loader = (this.#loader = new LocalLoader({
+      cluster,
+      group: name,
+      settings,
+      encoder: this.encoder,
+      clock,
+      random,
+      isOwner: key => peers.isOwner(key),
+      isKnown: key => this.#cache.has(key),
+      waiting: () => (peers.members.length > 1 ? peers.network.waiting : undefined),
+      previous: key => this.#previous(key),
+      gets: () => this.#counts.gets + this.#counts.serverGets,
+      observer
+    }))
     this.#former = new FormerOwners({ name, peers, clock, log, encoder: this.encoder, settings: this.settings })
     const shared = { name, cache: this.#cache, peers, clock, log, encoder: this.encoder, former: this.#former }
     this.#loads = new OwnLoads({ ...shared, loader, settings, onOld })
-    this.claims = new Claims({ ...shared, random, settings, mayAnswerOld: () => this.mayAnswerOld, loads: this.#loads, loader })
-    this.#answers = new Answers({ ...shared, counts: this.#counts, loads: this.#loads, mayGoOn: err => { this.#reads.mayGoOn(err) } })
-    this.#reads = new RemoteReads({ ...shared, settings, counts: this.#counts, checkOpen: () => { this.checkOpen() }, loadHere: (key, flight, earlier) => this.#loadHere(key, flight, earlier), fromLoaders: flight => this.#fromLoaders(flight), changes: () => this.#gets.changes })
+    this.claims = new Claims({
+      ...shared,
+      random,
+      settings,
+      mayAnswerOld: () => this.mayAnswerOld,
+      loads: this.#loads,
+      loader
+    })
+    this.#answers = new Answers({
+      ...shared,
+      counts: this.#counts,
+      loads: this.#loads,
+      mayGoOn: err => {
+        this.#reads.mayGoOn(err)
+      }
+    })
+    this.#reads = new RemoteReads({
+      ...shared,
+      settings,
+      counts: this.#counts,
+      checkOpen: () => {
+        this.checkOpen()
+      },
+      loadHere: (key, flight, earlier) => this.#loadHere(key, flight, earlier),
+      fromLoaders: flight => this.#fromLoaders(flight),
+      changes: () => this.#gets.changes
+    })
   }
 
   /** Replaces the loader and the settings, for all who hold the group. Running loads are detached. */
@@ -210,7 +301,17 @@ export class CacheGroup<V> implements Forgetful {
   get terms (): GroupTerms {
     const { ttl, staleWhileRevalidate, staleIfError, copies, loadTimeout } = this.settings
     const of = (time: number | StaleFor<V>): number | 'by value' => typeof time === 'number' ? time : 'by value'
-    return { hasLoader: this.#loader.isThere, ttl, staleWhileRevalidate: of(staleWhileRevalidate), staleIfError: of(staleIfError), format: this.format, copies, loadTimeout, isOnlyNamed: this.isOnlyNamed, makesValues: this.makesValues }
+    return {
+      hasLoader: this.#loader.isThere,
+      ttl,
+      staleWhileRevalidate: of(staleWhileRevalidate),
+      staleIfError: of(staleIfError),
+      format: this.format,
+      copies,
+      loadTimeout,
+      isOnlyNamed: this.isOnlyNamed,
+      makesValues: this.makesValues
+    }
   }
 
   /** The ttl for a value that is given none: that of the members that load the group, else this member's own. */
@@ -238,7 +339,11 @@ export class CacheGroup<V> implements Forgetful {
 
   // ---- the read path ----
 
-  /** Begins a get for a caller of this node. @returns {@link Clock.now}, for use in the same tick @throws NotStartedError */
+  /**
+   * Begins a get for a caller of this node.
+   * @returns {@link Clock.now}, for use in the same tick
+   * @throws NotStartedError
+   */
   begin (): number {
     this.checkOpen()
     this.#counts.gets++
@@ -274,14 +379,22 @@ export class CacheGroup<V> implements Forgetful {
     return copy
   }
 
-  /** Returns the running flight for a key that is not in memory, or starts a flight. @throws OverloadedError when too many gets wait */
+  /**
+   * Returns the running flight for a key that is not in memory, or starts a flight.
+   * @throws OverloadedError when too many gets wait
+   */
   flightFor (key: string, now: number, counts: Hits = this.#counts): Flight<Entry<V>> {
-    if (this.#gets.waiting >= MAX_WAITING_GETS) throw new OverloadedError(`group ${this.name}: ${this.#gets.waiting} gets wait`)
+    if (this.#gets.waiting >= MAX_WAITING_GETS) {
+      throw new OverloadedError(`group ${this.name}: ${this.#gets.waiting} gets wait`)
+    }
     const isFrozen = now >= this.#peers.standing.until
     // regain() detaches all flights synchronously, because no get may join them now
     if (isFrozen) void this.#peers.regain()
     // if no member loads the group, a get waits for no load and cannot close a circle
-    const by = running.size === 0 || (!this.#loader.isThere && this.#peers.loadedUnder(key) === undefined) ? undefined : asking()
+    const by =
+      running.size === 0 || (!this.#loader.isThere && this.#peers.loadedUnder(key) === undefined)
+        ? undefined
+        : asking()
     // check for a circle before starting a flight that would never end
     const wait = by === undefined ? undefined : this.#waitOf(by, key)
     let flight = this.#gets.get(key)
@@ -300,12 +413,17 @@ export class CacheGroup<V> implements Forgetful {
     return flight
   }
 
-  /** Whether a batch may ask for keys together now. A loader may not, for example: its gets must be checked for circles. */
+  /**
+   * Whether a batch may ask for keys together now. A loader may not, for example: its gets must be checked for circles.
+   */
   mayAskMany (now: number): boolean {
     return now < this.#peers.standing.until && asking() === undefined && !RPC.start.hasSubscribers
   }
 
-  /** The member that a batch may ask for this missing key together with other keys. Undefined = the key needs a single get, for example because no other member owns it, or a flight for it is running. */
+  /**
+   * The member that a batch may ask for this missing key together with other keys. Undefined = the key needs a single
+   * get, for example because no other member owns it, or a flight for it is running.
+   */
   ownerToAsk (key: string): string | undefined {
     if (this.#gets.waiting >= MAX_WAITING_GETS) return undefined
     if (this.#gets.size > 0 && this.#gets.get(key) !== undefined) return undefined
@@ -313,7 +431,10 @@ export class CacheGroup<V> implements Forgetful {
     return owner === this.#peers.self ? undefined : owner
   }
 
-  /** Asks a member for keys of a batch, and tells `part` in the tick in which the answer comes. If the group closes first, `part` fails. */
+  /**
+   * Asks a member for keys of a batch, and tells `part` in the tick in which the answer comes. If the group closes
+   * first, `part` fails.
+   */
   askMany (owner: string, part: Part): void {
     const count = part.keys.length
     this.#parts.add(part)
@@ -323,10 +444,20 @@ export class CacheGroup<V> implements Forgetful {
       this.#gets.waiting -= count
       return true
     }
-    this.#reads.askMany(owner, part.keys).then(found => { if (end()) part.answered(found) }, () => { if (end()) part.answered(undefined) })
+    this.#reads.askMany(owner, part.keys).then(
+      found => {
+        if (end()) part.answered(found)
+      },
+      () => {
+        if (end()) part.answered(undefined)
+      }
+    )
   }
 
-  /** A caller has stopped waiting for `keys` keys. A timeout counts as a failure: if callers are less patient than `loadTimeout`, nothing else reveals a source that hangs. */
+  /**
+   * A caller has stopped waiting for `keys` keys. A timeout counts as a failure: if callers are less patient than
+   * `loadTimeout`, nothing else reveals a source that hangs.
+   */
   givenUp (reason: Error, keys = 1): void {
     if (reason.name !== 'TimeoutError') return
     this.#gets.disappointed += keys
@@ -340,7 +471,10 @@ export class CacheGroup<V> implements Forgetful {
     if (this.#parts.delete(part)) this.#gets.waiting -= part.keys.length
   }
 
-  /** Looks for a circle through other processes after a loader has waited for `ms`, and again at doubling intervals. A circle counts only if two searches in a row find one. */
+  /**
+   * Looks for a circle through other processes after a loader has waited for `ms`, and again at doubling intervals. A
+   * circle counts only if two searches in a row find one.
+   */
   #followLater (by: Load, flight: Flight<Entry<V>>, ms: number): void {
     const timer = this.#clock.setTimeout(() => {
       const place = { cluster: this.#cluster, group: this.name, key: flight.key }
@@ -364,10 +498,18 @@ export class CacheGroup<V> implements Forgetful {
 
   /** Lists the keys that this member's loads of `key` wait for. */
   waitsOf (key: string): KeyOfGroup[] | Promise<KeyOfGroup[]> {
-    return this.#loads.waitsOf(key) ?? waitsOf({ cluster: this.#cluster, group: this.name, key }).slice(0, MAX_WAITS).map(({ group, key }) => ({ group, key }))
+    return (
+      this.#loads.waitsOf(key) ??
+      waitsOf({ cluster: this.#cluster, group: this.name, key })
+        .slice(0, MAX_WAITS)
+        .map(({ group, key }) => ({ group, key }))
+    )
   }
 
-  /** Records that a loader waits for a key. @throws LoadError when that closes a circle of loaders that wait for each other */
+  /**
+   * Records that a loader waits for a key.
+   * @throws LoadError when that closes a circle of loaders that wait for each other
+   */
   #waitOf (by: Load, key: string): WaitForFlight {
     const wait = new WaitForFlight()
     try {
@@ -378,7 +520,11 @@ export class CacheGroup<V> implements Forgetful {
     return wait
   }
 
-  /** Gets the value, or else has `make` make it, once for the whole cluster. @param caller - stops waiting when it is aborted @throws LoadError when `make` failed */
+  /**
+   * Gets the value, or else has `make` make it, once for the whole cluster.
+   * @param caller - stops waiting when it is aborted
+   * @throws LoadError when `make` failed
+   */
   getOrMake (key: string, make: Make<V>, said: Said, caller: Abortable): Promise<Entry<V>> {
     return this.#askedFor(key, () => this.#getOrMake(key, make, said, caller))
   }
@@ -414,7 +560,9 @@ export class CacheGroup<V> implements Forgetful {
     if (!this.#loader.isThere) this.claims.renew(key, make, said)
   }
 
-  /** Obtains the right to make the value of a key, or the value itself, which another caller may have made meanwhile. */
+  /**
+   * Obtains the right to make the value of a key, or the value itself, which another caller may have made meanwhile.
+   */
   claim (key: string): Promise<Entry<V> | Held> {
     return this.#askedFor(key, () => this.#claim(key))
   }
@@ -431,7 +579,10 @@ export class CacheGroup<V> implements Forgetful {
     }
   }
 
-  /** Runs `work`, which waits for the maker of a key's value, and records that wait if the caller is a loader. @throws LoadError when the wait closes a circle */
+  /**
+   * Runs `work`, which waits for the maker of a key's value, and records that wait if the caller is a loader.
+   * @throws LoadError when the wait closes a circle
+   */
   async #askedFor<T> (key: string, work: () => Promise<T>): Promise<T> {
     const by = asking()
     const wait = by === undefined ? undefined : this.#waitOf(by, key)
@@ -453,7 +604,10 @@ export class CacheGroup<V> implements Forgetful {
   peek (key: string): V | undefined {
     const now = this.#clock.now()
     if (now >= this.#peers.standing.until) return undefined
-    const entry = this.#cache.ownedOrStale(key, now) ?? this.#cache.copy(key, now) ?? this.#cache.second(key, now, { owner: this.#peers.owner(key) })
+    const entry =
+      this.#cache.ownedOrStale(key, now) ??
+      this.#cache.copy(key, now) ??
+      this.#cache.second(key, now, { owner: this.#peers.owner(key) })
     return entry === undefined ? undefined : this.decode(key, entry)
   }
 
@@ -461,7 +615,13 @@ export class CacheGroup<V> implements Forgetful {
   locate (key: string, timeout?: number): Promise<Located> {
     this.checkOpen()
     const now = this.#clock.now()
-    return locate(this.#peers, this.name, key, now >= this.#peers.standing.until ? undefined : this.#answers.place(key, now), timeout)
+    return locate(
+      this.#peers,
+      this.name,
+      key,
+      now >= this.#peers.standing.until ? undefined : this.#answers.place(key, now),
+      timeout
+    )
   }
 
   #renewOld (key: string, counts: Hits): void {
@@ -499,8 +659,9 @@ export class CacheGroup<V> implements Forgetful {
   }
 
   /**
-   * Asks the members that may load the group, when this node has no loader and the owner that it knows had nothing. They may have opened the group in the same moment, as processes of one deploy do.
-   * They know, or find out, which of them owns the key.
+   * Asks the members that may load the group, when this node has no loader and the owner that it knows had nothing.
+   * They may have opened the group in the same moment, as processes of one deploy do. They know, or find out, which of
+   * them owns the key.
    *
    * @param earlier - why the members asked before could not answer
    */
@@ -519,13 +680,20 @@ export class CacheGroup<V> implements Forgetful {
       }
     }
     // the members that load the group failed or could not be asked: that is an error, not a miss
-    if (earlier !== undefined && this.#peers.loadedUnder(key) !== undefined) throw isLoadFailure(earlier) ? earlier : this.#unreachable(key, earlier)
+    if (earlier !== undefined && this.#peers.loadedUnder(key) !== undefined) {
+      throw isLoadFailure(earlier) ? earlier : this.#unreachable(key, earlier)
+    }
     if (flight.isCounted) this.#counts.misses++
     return NOTHING
   }
 
   #unreachable (key: string, cause: Error): OwnerUnreachableError {
-    return new OwnerUnreachableError({ group: this.name, key, peerId: this.#peers.member(this.#peers.owner(key) ?? this.#peers.self).peerId, cause })
+    return new OwnerUnreachableError({
+      group: this.name,
+      key,
+      peerId: this.#peers.member(this.#peers.owner(key) ?? this.#peers.self).peerId,
+      cause
+    })
   }
 
   /** Builds a loader's `previous`, the value that it renews. The value is decoded only when the loader reads it. */
@@ -556,12 +724,25 @@ export class CacheGroup<V> implements Forgetful {
   }
 
   #notOpen (): NotStartedError {
-    return new NotStartedError(`group ${this.name}: ${this.#isEnded ? 'it was closed' : 'the node is not started, or was stopped'}`)
+    return new NotStartedError(
+      `group ${this.name}: ${this.#isEnded ? 'it was closed' : 'the node is not started, or was stopped'}`
+    )
   }
 
   stats (): GroupStats {
     const { items, bytes, hotItems, hotBytes, secondItems, secondBytes, evictions } = this.#cache
-    return { ...this.#counts, ...this.#loader.counts, takenOver: this.#loads.takenOver, evictions, items, bytes, hotItems, hotBytes, secondItems, secondBytes }
+    return {
+      ...this.#counts,
+      ...this.#loader.counts,
+      takenOver: this.#loads.takenOver,
+      evictions,
+      items,
+      bytes,
+      hotItems,
+      hotBytes,
+      secondItems,
+      secondBytes
+    }
   }
 
   /** The figures that the live page shows for this group. */
@@ -599,7 +780,9 @@ export class CacheGroup<V> implements Forgetful {
       name: this.name,
       largest: largest.map(({ key, cost }) => ({ key: shownKey(key), bytes: cost })),
       beginnings: beginningsOf(sample, this.#cache, MAX_BEGINNINGS),
-      slow: this.#loader.times.slowest(this.#clock.now()).map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(this.#clock.now() - at) }))
+      slow: this.#loader.times
+        .slowest(this.#clock.now())
+        .map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(this.#clock.now() - at) }))
     }
   }
 
@@ -626,7 +809,11 @@ export class CacheGroup<V> implements Forgetful {
     if (missing.length === 0 || !this.#former.mayHold) return found.lend(this.format)
     const ready = found.finish(this.format)
     const kept = stringsOf(keys)
-    return this.#loads.arrivals.expect(missing.map(i => kept[i] as string))?.then(() => this.#findOwned(kept, []).finish(this.format)) ?? ready
+    return (
+      this.#loads.arrivals
+        .expect(missing.map(i => kept[i] as string))
+        ?.then(() => this.#findOwned(kept, []).finish(this.format)) ?? ready
+    )
   }
 
   /** @param missing - gets the index of each key that memory has no answer for */
@@ -650,15 +837,20 @@ export class CacheGroup<V> implements Forgetful {
     const now = this.#clock.now()
     const maySay = now < this.#peers.standing.until
     for (const [i, key] of keys.entries()) {
-      if (!maySay || !this.#cache.answer(keys, i, now, found, true)) found.none(maySay && !this.#cache.has(key) && this.#former.of(key).length === 0)
+      if (!maySay || !this.#cache.answer(keys, i, now, found, true)) {
+        found.none(maySay && !this.#cache.has(key) && this.#former.of(key).length === 0)
+      }
     }
     return found.finish(this.format)
   }
 
   /** See {@link HELD}. */
   heldFor (owner: string, ring: number, most: number): readonly number[] | undefined {
-    // while memory is suspended, the list may grow: second copies may pass to this member or another once the others have reported their removals
-    if (ring !== this.#sortedBy || ring !== this.#peers.mark || this.#clock.now() >= this.#peers.standing.until) return undefined
+    // while memory is suspended, the list may grow: second copies may pass to this member or another once the others
+    // have reported their removals
+    if (ring !== this.#sortedBy || ring !== this.#peers.mark || this.#clock.now() >= this.#peers.standing.until) {
+      return undefined
+    }
     const places = this.#cache.movedTo(owner)
     return places.length > most ? undefined : places
   }
@@ -692,7 +884,13 @@ export class CacheGroup<V> implements Forgetful {
   forget (removal: Removal): void {
     this.#loads.forgetFailures(removal)
     this.claims.forget(removal)
-    forget(removal, this.#cache, [this.#gets, this.#loads.flights, this.#loads.forOthers, this.#loads.arrivals, this.claims.making])
+    forget(removal, this.#cache, [
+      this.#gets,
+      this.#loads.flights,
+      this.#loads.forOthers,
+      this.#loads.arrivals,
+      this.claims.making
+    ])
   }
 
   /** How many keys other members have asked this member for. */
@@ -708,7 +906,10 @@ export class CacheGroup<V> implements Forgetful {
     forget(removal, this.#cache.copies, [this.#gets])
   }
 
-  /** Stores the value of a set. If this member cannot read the value, the next get loads the key instead: the previous value is gone by now. */
+  /**
+   * Stores the value of a set. If this member cannot read the value, the next get loads the key instead: the previous
+   * value is gone by now.
+   */
   store ({ key, bytes, ttl, tags, format }: Replacement): void {
     if (!this.encoder.isReadable(format, bytes)) return
     const content = { bytes: new Uint8Array(bytes), ttl, tags }
@@ -719,7 +920,10 @@ export class CacheGroup<V> implements Forgetful {
     }
   }
 
-  /** Another member takes this member for the owner of a key, so this member checks whether the owner on its own ring has the group. If not, values stored in that owner's place stay here. */
+  /**
+   * Another member takes this member for the owner of a key, so this member checks whether the owner on its own ring
+   * has the group. If not, values stored in that owner's place stay here.
+   */
   async #doubtOwner (key: string): Promise<void> {
     const owner = this.#peers.owner(key)
     if (owner === undefined || owner === this.#peers.self) return
@@ -802,12 +1006,16 @@ export class CacheGroup<V> implements Forgetful {
     this.#reassign()
   }
 
-  /** @param isTold - whether the others have reported all removals from before the ring changed. @default they have not been asked */
+  /**
+   * @param isTold - whether the others have reported all removals from before the ring changed.
+   * @default they have not been asked
+   */
   #reassign (isTold?: boolean): void {
     const peers = this.#peers
     this.#sortedBy = peers.mark
     this.doubtSince = Infinity
-    // nobody tells a member that is alone of removals, so it must hear from a new owner before it serves that owner's values
+    // nobody tells a member that is alone of removals, so it must hear from a new owner before it serves that owner's
+    // values
     const wasAlone = this.#isAlone
     this.#isAlone = peers.members.length <= 1
     this.#cache.applyTtl(this.defaultTtl(''))
@@ -870,8 +1078,16 @@ function ofFailedLoad (err: unknown): undefined {
 
 // Applying a removal to a group of this process.
 
-/** Drops the removed values from memory, and detaches their flights, so that no get joins them and their results are not stored. */
-function forget<V> (removal: Removal, cache: Pick<GroupMemory<V>, 'remove' | 'removeTagged' | 'clear'> & Partial<Pick<GroupMemory<V>, 'expire' | 'expireTagged'>>, flights: ReadonlyArray<Pick<Flights<unknown>, 'detach' | 'detachTagged' | 'detachAll'>>): void {
+/**
+ * Drops the removed values from memory, and detaches their flights, so that no get joins them and their results are not
+ * stored.
+ */
+function forget<V> (
+  removal: Removal,
+  cache: Pick<GroupMemory<V>, 'remove' | 'removeTagged' | 'clear'> &
+    Partial<Pick<GroupMemory<V>, 'expire' | 'expireTagged'>>,
+  flights: ReadonlyArray<Pick<Flights<unknown>, 'detach' | 'detachTagged' | 'detachAll'>>
+): void {
   switch (removal.kind) {
     case 'keys':
       for (const key of removal.keys) {

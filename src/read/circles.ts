@@ -1,7 +1,9 @@
-// Finds loaders that wait for each other in a circle: A gets B, B gets A. None of them would ever end, so the get that closes the circle fails with an error that lists the circle.
+// Finds loaders that wait for each other in a circle: A gets B, B gets A. None of them would ever end, so the get that
+// closes the circle fails with an error that lists the circle.
 //
-// An async context tells a get which load it comes from. On Node 20 and 22 such a context makes each await in the process take three times as long. So the context exists
-// only while loads run in groups whose loaders may wait for other keys: see CircleWatch.
+// An async context tells a get which load it comes from. On Node 20 and 22 such a context makes each await in the
+// process take three times as long. So the context exists only while loads run in groups whose loaders may wait for
+// other keys: see CircleWatch.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError } from '../api/errors.js'
@@ -92,14 +94,23 @@ export function waitFor (load: Load, place: Place, wait: Wait): void {
 
 /** Lists the keys that this process's loads of a key wait for. */
 export function waitsOf (place: Place): Place[] {
-  return [...running.get(nameOf(place)) ?? []].flatMap(load => [...load.waits.values()].filter(({ wait }) => !wait.isOver).map(({ place }) => place))
+  return [...(running.get(nameOf(place)) ?? [])].flatMap(load =>
+    [...load.waits.values()].filter(({ wait }) => !wait.isOver).map(({ place }) => place)
+  )
 }
 
 /** Limits the places in one answer, and the places that one search visits. */
 export const MAX_WAITS = 256
 
-/** Looks for a circle as {@link waitFor} does, but also follows the waits of loads in other processes. @returns the circle, if there is one */
-export async function follow (load: Load, from: Place, ask: (place: Place) => Promise<Place[]>): Promise<Place[] | undefined> {
+/**
+ * Looks for a circle as {@link waitFor} does, but also follows the waits of loads in other processes.
+ * @returns the circle, if there is one
+ */
+export async function follow (
+  load: Load,
+  from: Place,
+  ask: (place: Place) => Promise<Place[]>
+): Promise<Place[] | undefined> {
   const targets = new Set(load.places.map(nameOf))
   const ways = [[...load.places.slice(0, 1), from]]
   const seen = new Set<string>()

@@ -3,8 +3,8 @@
 //   claimant ── CLAIM ──► owner: 1. begins a flight of the key   2. whoever else claims it waits for that flight
 //   claimant makes the value ── SETTLE ──► owner: 3. stores it, unless it was removed since 1.   4. the flight lands
 //
-// A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a removal. Then the next waiting claimant
-// gets the claim, or the value that was set.
+// A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a
+// removal. Then the next waiting claimant gets the claim, or the value that was set.
 
 import { AbortError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { Entry } from '../store/entry.js'
@@ -47,7 +47,12 @@ export interface ClaimsInit<V> {
 }
 
 /** A claim that this member has given, as the owner. @param number - see {@link CLAIM} */
-interface Given<V> { readonly holder: string, readonly number: number | undefined, readonly flight: Flight<Entry<V>>, readonly timer: Timer }
+interface Given<V> {
+  readonly holder: string
+  readonly number: number | undefined
+  readonly flight: Flight<Entry<V>>
+  readonly timer: Timer
+}
 
 /** A claim that this member holds. It has no id if the owner cannot be asked: then only the maker gets the value. */
 export interface Held { readonly owner: string, readonly id: ClaimId | undefined }
@@ -68,7 +73,10 @@ export class Claims<V> {
   readonly #latest = new Map<string, ClaimId>()
   /** One flight per key that callers of this node make or wait to make. 'there' = somebody else has made the value. */
   readonly making: Flights<Entry<V> | 'there'>
-  /** Flights of {@link making} whose `make` was not called, because of a recent failure or a full queue. Any other caller's `make` would have been refused too. */
+  /**
+   * Flights of {@link making} whose `make` was not called, because of a recent failure or a full queue. Any other
+   * caller's `make` would have been refused too.
+   */
   readonly #refused = new WeakSet<object>()
   #claiming = 0
 
@@ -84,9 +92,23 @@ export class Claims<V> {
 
   // ---- as the owner ----
 
-  /** @param stream - the stream on which the holder asked @param number - see {@link CLAIM} @returns 0 when the holder has to look again */
-  async grant (key: string, holder: string, stream?: { readonly isClosed: boolean }, number?: number): Promise<ClaimId> {
-    const { cache, loads: { flights }, peers, clock } = this.#init
+  /**
+   * @param stream - the stream on which the holder asked
+   * @param number - see {@link CLAIM}
+   * @returns 0 when the holder has to look again
+   */
+  async grant (
+    key: string,
+    holder: string,
+    stream?: { readonly isClosed: boolean },
+    number?: number
+  ): Promise<ClaimId> {
+    const {
+      cache,
+      loads: { flights },
+      peers,
+      clock
+    } = this.#init
     const wasOwner = peers.isOwner(key)
     for (;;) {
       if (clock.now() >= peers.standing.until) await peers.regain()
@@ -95,24 +117,32 @@ export class Claims<V> {
       if (flight === undefined) break
       const latest = this.#latest.get(key) ?? 0
       const given = this.#given.get(latest)
-      if (number !== undefined && given?.number === number && given.holder === holder && given.flight === flight) return latest
+      if (number !== undefined && given?.number === number && given.holder === holder && given.flight === flight) {
+        return latest
+      }
       // if the load fails, or the claim ends without a value, the next claimant has its turn
       await flight.wait().catch(() => {})
     }
     if (!peers.isOpen) throw new NotStartedError('the node was stopped')
-    // 1. a member waits for the key; 2. its stream breaks, or its process starts again; 3. it asks anew. Its first request would get a claim that nobody knows of
-    if (stream?.isClosed === true || (holder !== peers.self && !peers.members.includes(holder))) throw new AbortError('whoever claimed the key has left')
+    // 1. a member waits for the key; 2. its stream breaks, or its process starts again; 3. it asks anew. Its first
+    //    request would get a claim that nobody knows of
+    if (stream?.isClosed === true || (holder !== peers.self && !peers.members.includes(holder))) {
+      throw new AbortError('whoever claimed the key has left')
+    }
     // the key went to another member meanwhile, which now grants its claims
     if (wasOwner && !peers.isOwner(key)) return 0
     const flight = flights.start(key, () => undefined)
     flight.isClaimed = true
     this.#init.loader.times.dropped.loaded(key, clock.now())
     flight.goOn(() => {})
-    // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier claim for that of a later claim
+    // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier
+    // claim for that of a later claim
     const half = 1 + Math.floor(this.#init.random() * (Number.MAX_SAFE_INTEGER / 2 - 1))
     const id = 2 * half + Number(cache.outdated(key, clock.now()) !== undefined)
     const { loadTimeout } = this.#init.settings
-    const timer = clock.setTimeout(() => { this.#end(id, new TimeoutError(`no value was made within ${loadTimeout} ms`)) }, loadTimeout)
+    const timer = clock.setTimeout(() => {
+      this.#end(id, new TimeoutError(`no value was made within ${loadTimeout} ms`))
+    }, loadTimeout)
     this.#given.set(id, { holder, number, flight, timer })
     this.#latest.set(key, id)
     return id
@@ -138,10 +168,15 @@ export class Claims<V> {
   /** Ends the claims of members that have gone. */
   endOfAbsent (): void {
     const { peers } = this.#init
-    for (const [id, { holder }] of this.#given) if (holder !== peers.self && !peers.members.includes(holder)) this.#end(id)
+    for (const [id, { holder }] of this.#given) {
+      if (holder !== peers.self && !peers.members.includes(holder)) this.#end(id)
+    }
   }
 
-  /** Ends the claims on removed keys: their values would not be kept, so nobody should wait for them. Call this before storing a new value for those keys. */
+  /**
+   * Ends the claims on removed keys: their values would not be kept, so nobody should wait for them. Call this before
+   * storing a new value for those keys.
+   */
   forget (removal: Removal): void {
     // the tags of a value are not known until it is made
     if (removal.kind === 'tag' || this.#given.size === 0) return
@@ -169,7 +204,10 @@ export class Claims<V> {
 
   // ---- for callers of this node ----
 
-  /** Claims a key, and waits while somebody else holds the claim. @returns undefined when the caller has to look again, usually because there is a value by now */
+  /**
+   * Claims a key, and waits while somebody else holds the claim.
+   * @returns undefined when the caller has to look again, usually because there is a value by now
+   */
   async claim (key: string): Promise<Held | undefined> {
     const { name, peers, log } = this.#init
     let owner = peers.owner(key) ?? peers.self
@@ -178,7 +216,10 @@ export class Claims<V> {
       for (let asked = 1; ; asked++) {
         const number = ++claimsAsked
         try {
-          const id = owner === peers.self ? await this.grant(key, peers.self) : await peers.network.peer(owner).call(CLAIM, { group: name, key, number })
+          const id =
+            owner === peers.self
+              ? await this.grant(key, peers.self)
+              : await peers.network.peer(owner).call(CLAIM, { group: name, key, number })
           return id === 0 ? undefined : { owner, id }
         } catch (err) {
           if (!peers.isOpen) throw new NotStartedError(`group ${name}: the node was stopped`)
@@ -197,8 +238,10 @@ export class Claims<V> {
   }
 
   /**
-   * 1. The owner gives a claim; 2. its answer is lost with the stream, and so is the next answer; 3. the caller goes on without a claim; 4. all others would wait for that
-   * claim until `loadTimeout`. So this member asks for the claim again, and ends it. No caller waits for that. Never rejects.
+   * 1. The owner gives a claim; 2. its answer is lost with the stream, and so is the next answer; 3. the caller goes on
+   *    without a claim; 4. all others would wait for that
+   * claim until `loadTimeout`. So this member asks for the claim again, and ends it. No caller waits for that. Never
+   * rejects.
    */
   async #giveBack (owner: string, key: string, number: number): Promise<void> {
     const { name, peers, clock, log } = this.#init
@@ -231,7 +274,9 @@ export class Claims<V> {
     if (id === undefined) return false
     const what = made === undefined ? undefined : { ...made, format: encoder.format }
     try {
-      return owner === peers.self ? this.settle(id, owner, what) : await peers.network.peer(owner).call(SETTLE, { group: name, id, made: what })
+      return owner === peers.self
+        ? this.settle(id, owner, what)
+        : await peers.network.peer(owner).call(SETTLE, { group: name, id, made: what })
     } catch (err) {
       // the owner passes the claim on when this member is gone, or the claim times out
       log('what came of a claim could not be told - %e', err)
@@ -240,15 +285,23 @@ export class Claims<V> {
   }
 
   /**
-   * Makes the value of a key, unless somebody else does meanwhile. Callers of this node that arrive in the meantime share the result.
+   * Makes the value of a key, unless somebody else does meanwhile. Callers of this node that arrive in the meantime
+   * share the result.
    *
    * @param said - the ttl and tags that apply unless `make` sets others
-   * @param caller - stops waiting when it is aborted. A `make` that has begun goes on, because callers on any member may wait for it
+   * @param caller - stops waiting when it is aborted. A `make` that has begun goes on, because callers on any member
+   * may wait for it
    * @param isAlone - the value is for callers of this node only, and not kept
    * @returns 'there' when there is a value by now; 'again' when another caller of this node has tried in vain
    * @throws LoadError when `make` failed, or may not be tried now
    */
-  async make (key: string, make: Make<V>, said: Said, caller: Abortable, isAlone = false): Promise<Entry<V> | 'there' | 'again'> {
+  async make (
+    key: string,
+    make: Make<V>,
+    said: Said,
+    caller: Abortable,
+    isAlone = false
+  ): Promise<Entry<V> | 'there' | 'again'> {
     const { peers, clock } = this.#init
     // if this process was frozen, regain() detaches all flights synchronously, because no caller may join them now
     if (clock.now() >= peers.standing.until) void peers.regain()
@@ -265,7 +318,11 @@ export class Claims<V> {
 
   /** Makes an old value anew, unless a caller of this node is already making it. */
   renew (key: string, make: Make<V>, said: Said): void {
-    if (this.making.get(key) === undefined) this.#start(key, make, said).goOn(err => { this.#init.log('a value could not be made anew - %e', err) })
+    if (this.making.get(key) === undefined) {
+      this.#start(key, make, said).goOn(err => {
+        this.#init.log('a value could not be made anew - %e', err)
+      })
+    }
   }
 
   #start (key: string, make: Make<V>, said: Said, isAlone = false): Flight<Entry<V> | 'there'> {
@@ -275,7 +332,12 @@ export class Claims<V> {
     return flight
   }
 
-  async #make (flight: Flight<Entry<V> | 'there'>, make: Make<V>, said: Said, isAlone: boolean): Promise<Entry<V> | 'there'> {
+  async #make (
+    flight: Flight<Entry<V> | 'there'>,
+    make: Make<V>,
+    said: Said,
+    isAlone: boolean
+  ): Promise<Entry<V> | 'there'> {
     const { name, cache, clock, peers, loader, loads, mayAnswerOld, log } = this.#init
     const { key } = flight
     const owner = peers.owner(key) ?? peers.self
@@ -285,7 +347,10 @@ export class Claims<V> {
     let isTried = false
     try {
       // an odd id says that the owner has an old value
-      const old = held.owner === owner && owner !== peers.self && (held.id ?? 0) % 2 === 1 ? await oldAt(owner, key, flight, this.#init) : undefined
+      const old =
+        held.owner === owner && owner !== peers.self && (held.id ?? 0) % 2 === 1
+          ? await oldAt(owner, key, flight, this.#init)
+          : undefined
       // the key, or a tag of the value, may be removed while this waits for its turn, and while the value is made
       const stillOld = (): Old<V> | undefined => old !== undefined && flight.mayKeep(old.tags) ? old : undefined
       flight.throwIfAborted()
@@ -297,7 +362,12 @@ export class Claims<V> {
         }, said, () => stillOld()?.previous)
       }
       made = await loads.unlessFailed(key, flight, run, { isKnown: old !== undefined }).catch((err: unknown) => {
-        const fallback = flight.detached || !isLoadFailure(err) ? undefined : owner === peers.self ? cache.fallback(key, clock.now())?.apart() : stillOld()?.fallback
+        const fallback =
+          flight.detached || !isLoadFailure(err)
+            ? undefined
+            : owner === peers.self
+              ? cache.fallback(key, clock.now())?.apart()
+              : stillOld()?.fallback
         if (fallback !== undefined) return fallback
         if (flight.isUntouched && (!isTried || err instanceof OverloadedError)) this.#refused.add(flight)
         throw err
@@ -306,7 +376,11 @@ export class Claims<V> {
     } finally {
       const isForNow = !(made instanceof Entry) && made?.isForNow === true
       // the new value must not be kept, and it supersedes the old value, so remove that too
-      if (isForNow && !isAlone && !flight.detached && mayAnswerOld()) peers.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => { log('an old value could not be removed - %e', err) })
+      if (isForNow && !isAlone && !flight.detached && mayAnswerOld()) {
+        peers.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => {
+          log('an old value could not be removed - %e', err)
+        })
+      }
       await this.end(held, made instanceof Entry || isForNow ? undefined : made)
     }
   }

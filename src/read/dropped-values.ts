@@ -1,8 +1,12 @@
-// Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values that it has just dropped for room.
+// Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values
+// that it has just dropped for room.
 
 /** Slots for hashes of keys: 64 KiB, and only in a group that drops values. */
 const SLOTS = 8_192
-/** A value that is reloaded only after the group's contents have turned over this many times does not count: keeping it would need far more memory. */
+/**
+ * A value that is reloaded only after the group's contents have turned over this many times does not count: keeping it
+ * would need far more memory.
+ */
 const FILLED_ANEW = 4
 const SECOND = 1_000
 

@@ -26,7 +26,8 @@ export class Encoder<V> {
   reconfigure (): boolean {
     const before = this.format
     const { codec } = this.#settings
-    // a store's new codec has no format yet, which looks like a format without a name: it would pass off the old values as those of the format that it adopts
+    // a store's new codec has no format yet, which looks like a format without a name: it would pass off the old values
+    // as those of the format that it adopts
     const isYetToLearn = codec instanceof AnyCodec && codec !== this.#codec
     this.#codec = codec
     this.format = formatOf(codec)
@@ -38,7 +39,9 @@ export class Encoder<V> {
     const encoded = this.#callCodec(key, value)
     if (this.format === '') this.format = formatOf(this.#settings.codec)
     const limit = this.#settings.maxValueBytes
-    if (encoded.byteLength > limit) throw new ValueTooLargeError({ group: this.#group, key, bytes: encoded.byteLength, limit })
+    if (encoded.byteLength > limit) {
+      throw new ValueTooLargeError({ group: this.#group, key, bytes: encoded.byteLength, limit })
+    }
     // a user's codec may return a view of a large or reused buffer, so cache a copy of exactly the value's bytes
     return isFresh(this.#settings.codec, encoded) ? encoded : new Uint8Array(encoded)
   }
@@ -57,7 +60,10 @@ export class Encoder<V> {
   readonly #warn = (what: string): void => {
     if (warned.has(this.#group)) return
     warned.add(this.#group)
-    process.emitWarning(`group ${show(this.#group)}: ${what}. Return plain data from the loader, or give the group a codec that makes instances`, warningOf('GROUPCACHE_CLASS_INSTANCE'))
+    process.emitWarning(
+      `group ${show(this.#group)}: ${what}. Return plain data from the loader, or give the group a codec that makes instances`,
+      warningOf('GROUPCACHE_CLASS_INSTANCE')
+    )
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

@@ -1,4 +1,5 @@
-// Single-flight: a "flight" is one load that all callers of a key share. A group has at most one joinable flight per key.
+// Single-flight: a "flight" is one load that all callers of a key share. A group has at most one joinable flight per
+// key.
 
 import { AbortError, TimeoutError } from '@libp2p/interface'
 import { KeyColumn, KeyIndex } from '../store/slots.js'
@@ -11,7 +12,10 @@ import type { Abortable } from '../util/abort-signal.js'
 export class Flights<T> implements Waiters {
   /** Number of waiters, over all flights. */
   waiting = 0
-  /** Counts each detach, even if it found no flight. A value that was requested without a flight must not be kept if this has changed since. */
+  /**
+   * Counts each detach, even if it found no flight. A value that was requested without a flight must not be kept if
+   * this has changed since.
+   */
   changes = 0
   /** Number of waiters whose flight failed. */
   disappointed = 0
@@ -20,7 +24,10 @@ export class Flights<T> implements Waiters {
   readonly #flying = new Places<Flight<T>>()
   /** Maps a key to the place of its joinable flight in `#flying`. */
   readonly #joinable = new KeyIndex(new KeyColumn())
-  /** Flights that cannot be joined because a tag was removed while they ran. A result is still kept if it lacks the tag and no newer flight has started. */
+  /**
+   * Flights that cannot be joined because a tag was removed while they ran. A result is still kept if it lacks the tag
+   * and no newer flight has started.
+   */
   readonly #aside = new Map<string, Set<Flight<T>>>()
   readonly #waits: Pick<Waits, 'add'> | undefined
   onGivenUp: Waiters['onGivenUp']
@@ -77,7 +84,10 @@ export class Flights<T> implements Waiters {
     for (const key of this.keys()) this.detach(key)
   }
 
-  /** As {@link detach} for each flight whose result turns out to have the tag. The tags are not known yet, so no running flight can be joined. */
+  /**
+   * As {@link detach} for each flight whose result turns out to have the tag. The tags are not known yet, so no running
+   * flight can be joined.
+   */
   detachTagged (tag: string): void {
     this.changes++
     for (const key of this.#joinable.keys()) {
@@ -127,8 +137,8 @@ export interface WaitOptions extends SignalOptions {
   /** Milliseconds. */
   timeout?: number | undefined
   /**
-   * The caller on whose behalf this waits. When it aborts, the waiter leaves the flight. Nobody listens to the promise then, so
-   * it is not rejected at once.
+   * The caller on whose behalf this waits. When it aborts, the waiter leaves the flight. Nobody listens to the promise
+   * then, so it is not rejected at once.
    */
   caller?: Abortable | undefined
 }
@@ -146,12 +156,15 @@ export interface Waiters {
   onGivenUp?: ((reason: Error) => void) | undefined
 }
 
-/** Does a flight's work. It returns a promise, or returns nothing and calls {@link Flight.land} or {@link Flight.fail} itself. */
+/**
+ * Does a flight's work. It returns a promise, or returns nothing and calls {@link Flight.land} or {@link Flight.fail}
+ * itself.
+ */
 export type Run<T> = (flight: Flight<T>) => Promise<T> | undefined
 
 /**
- * One load in progress, shared by all who wait for it. A waiter's abort or timeout is its own: it leaves, the flight goes on for the others. When the
- * last waiter has left, the flight is aborted.
+ * One load in progress, shared by all who wait for it. A waiter's abort or timeout is its own: it leaves, the flight
+ * goes on for the others. When the last waiter has left, the flight is aborted.
  */
 export class Flight<T> implements Abortable {
   /** The key was removed meanwhile, or nobody waits any more: the result is not kept. */
@@ -163,7 +176,10 @@ export class Flight<T> implements Abortable {
   strayedAt: number | undefined
   /** The caller that claimed the key makes the value, not the loader; see read/claims.ts. */
   isClaimed = false
-  /** Whether the outcome counts in the statistics. False if the get that started the flight was counted before; see read/cache-group.ts. */
+  /**
+   * Whether the outcome counts in the statistics. False if the get that started the flight was counted before; see
+   * read/cache-group.ts.
+   */
   isCounted = true
   /** {@link Clock.now} at which the flight began, if it is timed. */
   timedFrom: number | undefined
@@ -470,7 +486,9 @@ export class Waits {
   /** The buckets that are not empty. */
   counts (): ReadonlyArray<readonly [bucket: number, waits: number]> {
     const counts: Array<readonly [number, number]> = []
-    for (let bucket = 0; bucket < BUCKETS; bucket++) if (this.#counts[bucket] as number > 0) counts.push([bucket, this.#counts[bucket] as number])
+    for (let bucket = 0; bucket < BUCKETS; bucket++) {
+      if ((this.#counts[bucket] as number) > 0) counts.push([bucket, this.#counts[bucket] as number])
+    }
     return counts
   }
 

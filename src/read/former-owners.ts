@@ -1,9 +1,12 @@
-// After the ring changes, a value is still where it was. So a new owner asks the key's former owners before it loads from the origin.
+// After the ring changes, a value is still where it was. So a new owner asks the key's former owners before it loads
+// from the origin.
 //
-//   this member ── HELD: what do you have of mine? ──► each other member, once for each change of the ring that is more than another member's replacement
-//   this member ── TAKE_MANY ──► the member that has the keys wanted now. A key that nobody has is loaded at once
+//   this member ── HELD: what do you have of mine? ──► each other member, once for each change of the ring that is more
+//   than another member's replacement this member ── TAKE_MANY ──► the member that has the keys wanted now. A key that
+//   nobody has is loaded at once
 //
-// A member that has not heard of the change yet is asked for the keys that it owned, and in turn asks the owners before it.
+// A member that has not heard of the change yet is asked for the keys that it owned, and in turn asks the owners before
+// it.
 
 import { BUSY_FOR, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../util/constants.js'
 import { within } from '../util/clock.js'
@@ -20,9 +23,14 @@ import type { FormerOwner, Peers } from './peers.js'
 import type { GroupSettings } from './settings.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Milliseconds before members that did not say what they have are asked again. The pause grows by this much each time. */
+/**
+ * Milliseconds before members that did not say what they have are asked again. The pause grows by this much each time.
+ */
 const PAUSE = 100
-/** Milliseconds that gets wait for the members' lists, once for each change of the ring. Without the lists, a get would have to ask a former owner for the value. */
+/**
+ * Milliseconds that gets wait for the members' lists, once for each change of the ring. Without the lists, a get would
+ * have to ask a former owner for the value.
+ */
 const FIRST_PATIENCE = 200
 /** The most keys that a member lists. A member that has more is asked as if it had not heard of the change. */
 const MOST_NAMED = 100_000
@@ -36,7 +44,10 @@ export interface FormerOwnersInit {
   log: Logger
 }
 
-/** The values that a former owner returned, and the keys that must be loaded: no former owner has them, or they may have been removed. */
+/**
+ * The values that a former owner returned, and the keys that must be loaded: no former owner has them, or they may have
+ * been removed.
+ */
 export interface FoundHere { readonly values: Map<string, Content>, readonly nowhere: Set<string> }
 
 type Check = readonly [key: string, mayTake: MayTake]
@@ -50,7 +61,10 @@ export class FormerOwners {
   readonly #init: FormerOwnersInit
   /** The running fetches, by key. */
   readonly #sought = new Map<string, Promise<Value | undefined>>()
-  /** Maps a member to the keys that it has listed for this member on the current ring. It gains no further keys until the ring changes again. */
+  /**
+   * Maps a member to the keys that it has listed for this member on the current ring. It gains no further keys until
+   * the ring changes again.
+   */
   #held = new Map<string, Hashes>()
   /** Set while gets should wait for the members' first answers. */
   #firstAnswers: Promise<void> | undefined
@@ -67,7 +81,10 @@ export class FormerOwners {
     this.#gainedAt = init.clock.now()
   }
 
-  /** @param keepsKeys - other members were replaced. No value moves to this member for that, so its loads need not wait for lists, least of all for that of a process that has just started */
+  /**
+   * @param keepsKeys - other members were replaced. No value moves to this member for that, so its loads need not wait
+   * for lists, least of all for that of a process that has just started
+   */
   onRingChange (keepsKeys: boolean): void {
     const now = this.#init.clock.now()
     if (!keepsKeys) this.#gainedAt = now
@@ -80,14 +97,19 @@ export class FormerOwners {
     this.#pause = 0
   }
 
-  /** Resolves when the members have listed what they hold for this member, or after FIRST_PATIENCE; undefined = there is nothing to wait for. */
+  /**
+   * Resolves when the members have listed what they hold for this member, or after FIRST_PATIENCE; undefined = there is
+   * nothing to wait for.
+   */
   whenKnown (): Promise<void> | undefined {
     const { peers, clock } = this.#init
     if (this.#areAllKnown || !peers.hasChanged || this.#isKnown) return undefined
     if (!this.#isAsked) {
       this.#isAsked = true
       const answers = this.#askAll()
-      const first: Promise<void> = this.#firstAnswers = within(clock, FIRST_PATIENCE, answers, () => {}).then(() => { if (this.#firstAnswers === first) this.#firstAnswers = undefined })
+      const first: Promise<void> = (this.#firstAnswers = within(clock, FIRST_PATIENCE, answers, () => {}).then(() => {
+        if (this.#firstAnswers === first) this.#firstAnswers = undefined
+      }))
     } else if (this.#firstAnswers === undefined && clock.now() >= this.#askedAt + this.#pause) {
       // some members were busy, or had not heard of the change
       void this.#askAll()
@@ -103,7 +125,10 @@ export class FormerOwners {
     return this.#areAllKnown
   }
 
-  /** Whether another member may have a value that this member owns. If not, a load need not look up its key's former owners. */
+  /**
+   * Whether another member may have a value that this member owns. If not, a load need not look up its key's former
+   * owners.
+   */
   get mayHold (): boolean {
     if (this.#areAllKnown && !this.#hasListed) return false
     return this.#init.peers.hasChanged
@@ -114,7 +139,10 @@ export class FormerOwners {
     return false
   }
 
-  /** Whether this member knows who holds the values that it owns now. Then its gets are about as fast as those of other members. */
+  /**
+   * Whether this member knows who holds the values that it owns now. Then its gets are about as fast as those of other
+   * members.
+   */
   get isSettled (): boolean {
     return this.whenKnown() === undefined && (!this.#init.peers.hasChanged || this.#isKnown)
   }
@@ -124,7 +152,11 @@ export class FormerOwners {
     const { peers, clock } = this.#init
     this.#askedAt = clock.now()
     this.#pause += PAUSE
-    await Promise.all(peers.members.map(async id => { if (id !== peers.self && !this.#held.has(id)) await this.#askOne(id) }))
+    await Promise.all(
+      peers.members.map(async id => {
+        if (id !== peers.self && !this.#held.has(id)) await this.#askOne(id)
+      })
+    )
   }
 
   async #askOne (id: string): Promise<void> {
@@ -142,14 +174,15 @@ export class FormerOwners {
   }
 
   /**
-   * Fetches a value from the key's former owners, which may in turn ask the owners before them. All are asked at once, and the first value
-   * counts. If they cannot be asked, the result is undefined and the key is loaded from the origin.
+   * Fetches a value from the key's former owners, which may in turn ask the owners before them. All are asked at once,
+   * and the first value counts. If they cannot be asked, the result is undefined and the key is loaded from the origin.
    *
    * @returns undefined, without a promise, if there is nobody to ask
    */
   fetch (key: string, ask: MovedAsk, caller: Abortable): Promise<Value | undefined> | undefined {
     const underWay = this.#sought.get(key)
-    // another member's request must not join, because the running fetch may be waiting for that member. This member's own get, begun anew after a removal, does join
+    // another member's request must not join, because the running fetch may be waiting for that member. This member's
+    // own get, begun anew after a removal, does join
     if (underWay !== undefined) return ask === FIRST_MOVED ? underWay : undefined
     const former = this.of(key)
     if (former.length === 0) return undefined
@@ -159,7 +192,10 @@ export class FormerOwners {
     return fetching
   }
 
-  /** The members that may have the value of a key: those that listed it, if this member owns it, and former owners that have sent no list. */
+  /**
+   * The members that may have the value of a key: those that listed it, if this member owns it, and former owners that
+   * have sent no list.
+   */
   of (key: string): readonly string[] {
     const { peers } = this.#init
     if (!peers.hasChanged) return NOBODY
@@ -174,7 +210,10 @@ export class FormerOwners {
     return holders === undefined ? others : [...holders, ...others]
   }
 
-  /** Asks a former owner for many values, as many as fit into one answer. Also reports the keys that no former owner can supply. */
+  /**
+   * Asks a former owner for many values, as many as fit into one answer. Also reports the keys that no former owner can
+   * supply.
+   */
   async fetchMany (keys: readonly string[], from: string): Promise<FoundHere> {
     const { name, peers } = this.#init
     const here: FoundHere = { values: new Map(), nowhere: new Set() }
@@ -188,10 +227,21 @@ export class FormerOwners {
       // a value that may have been removed is loaded instead
       const refused = (): undefined => { here.nowhere.add(key) }
       if (typeof mayTake === 'function') known.push([key, mayTake])
-      else if (mayTake !== undefined) asked.push(mayTake.then(mayTake => mayTake === undefined ? refused() : [key, mayTake]))
-      else refused()
+      else if (mayTake !== undefined) {
+        asked.push(mayTake.then(mayTake => (mayTake === undefined ? refused() : [key, mayTake])))
+      } else refused()
     }
-    await Promise.all([this.#take(known, from, here), asked.length > 0 && Promise.all(asked).then(checks => this.#take(checks.filter(check => check !== undefined), from, here))])
+    await Promise.all([
+      this.#take(known, from, here),
+      asked.length > 0 &&
+        Promise.all(asked).then(checks =>
+          this.#take(
+            checks.filter(check => check !== undefined),
+            from,
+            here
+          )
+        )
+    ])
     return here
   }
 
@@ -199,12 +249,16 @@ export class FormerOwners {
     if (checks.length === 0) return
     const { name, peers, encoder, log } = this.#init
     try {
-      const values = await peers.network.peer(from).call(TAKE_MANY, { group: name, keys: checks.map(([key]) => key) }, { timeout: TAKE_OVER_TIMEOUT })
+      const values = await peers.network
+        .peer(from)
+        .call(TAKE_MANY, { group: name, keys: checks.map(([key]) => key) }, { timeout: TAKE_OVER_TIMEOUT })
       if (values.count !== checks.length || values.format !== encoder.format) return
       for (const [key, mayTake] of checks) {
         if (!values.next()) {
           if (values.isNowhere) here.nowhere.add(key)
-        } else if (mayTake(values.tags)) here.values.set(key, { bytes: values.value, ttl: values.ttl, tags: values.tags })
+        } else if (mayTake(values.tags)) {
+          here.values.set(key, { bytes: values.value, ttl: values.ttl, tags: values.tags })
+        }
       }
     } catch (err) {
       log('%s could not be asked for many values together - %e', from, err)
@@ -217,12 +271,15 @@ export class FormerOwners {
     const owner = peers.formerOwner(key, id)
     const { second } = owner
     const moved = await this.#ask(owner, key, this.#held.has(id) ? LAST_MOVED : ask, caller)
-    if (moved !== undefined || second === undefined || second === peers.self || !peers.network.peer(id).isGone) return moved
+    if (moved !== undefined || second === undefined || second === peers.self || !peers.network.peer(id).isGone) {
+      return moved
+    }
     return this.#ask({ id: second, since: owner.since }, key, ask, caller)
   }
 
   /**
-   * Fetches the second copy of a value when this member stands in for an owner that cannot be asked. Former owners are asked too: just after a ring change, the copy may not have moved yet.
+   * Fetches the second copy of a value when this member stands in for an owner that cannot be asked. Former owners are
+   * asked too: just after a ring change, the copy may not have moved yet.
    *
    * @returns undefined, without a promise, if no other member should have the copy
    */
@@ -231,8 +288,15 @@ export class FormerOwners {
     if (settings.copies !== 2) return undefined
     const owner = peers.owner(key)
     // the member that sent the get here may not know yet that the holder of the second copy is the owner now
-    const present = owner === undefined || (peers.network.peer(owner).lease === undefined && !this.#wasHeardLately(owner)) ? undefined : owner
-    const holders = new Set([present, peers.second(key), ...peers.formerOwners(key).map(({ id }) => id)].filter(id => id !== undefined && id !== peers.self))
+    const present =
+      owner === undefined || (peers.network.peer(owner).lease === undefined && !this.#wasHeardLately(owner))
+        ? undefined
+        : owner
+    const holders = new Set(
+      [present, peers.second(key), ...peers.formerOwners(key).map(({ id }) => id)].filter(
+        id => id !== undefined && id !== peers.self
+      )
+    )
     const since = clock.now() - MISSED_MARGIN
     const ask = (id: string): Promise<Value | undefined> => this.#ask({ id, since }, key, 'second', caller)
     return holders.size === 0 ? undefined : first([...holders].map(id => ask(id as string)))
@@ -244,10 +308,24 @@ export class FormerOwners {
   }
 
   /** @param refusedTags - the tags of the value that the member returned a moment ago, and that could not be taken */
-  async #ask (owner: FormerOwner, key: string, ask: MovedAsk | 'second', caller: Abortable, refusedTags?: readonly string[]): Promise<Value | undefined> {
-    const { name, peers, log, encoder, settings: { load, loadMany } } = this.#init
-    // the holder of a second copy first asks the others what was removed, and after the loss of a machine all members are busy
-    const timeout = ask === 'second' || (load === undefined && loadMany === undefined) ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
+  async #ask (
+    owner: FormerOwner,
+    key: string,
+    ask: MovedAsk | 'second',
+    caller: Abortable,
+    refusedTags?: readonly string[]
+  ): Promise<Value | undefined> {
+    const {
+      name,
+      peers,
+      log,
+      encoder,
+      settings: { load, loadMany }
+    } = this.#init
+    // the holder of a second copy first asks the others what was removed, and after the loss of a machine all members
+    // are busy
+    const timeout =
+      ask === 'second' || (load === undefined && loadMany === undefined) ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
     try {
       const check = peers.takeOverCheck(owner, name, key, timeout / 2, refusedTags)
       const mayTake = check instanceof Promise ? await check : check
@@ -256,8 +334,11 @@ export class FormerOwners {
       const waits = ask === 'second' && this.#wasHeardLately(owner.id) ? 'long' : 'briefly'
       const moved = await peers.network.peer(owner.id).fetch(name, key, ask, { timeout, caller, waits })
       if (moved === undefined) return undefined
-      // 1. the member answers; 2. the key, or a tag of the value, is removed; 3. the answer arrives. Or 2. this member has just joined, and hears of a removal that is older than the value
-      if (!mayTake(moved.tags)) return refusedTags === undefined ? await this.#ask(owner, key, ask, caller, moved.tags) : undefined
+      // 1. the member answers; 2. the key, or a tag of the value, is removed; 3. the answer arrives. Or 2. this member
+      //    has just joined, and hears of a removal that is older than the value
+      if (!mayTake(moved.tags)) {
+        return refusedTags === undefined ? await this.#ask(owner, key, ask, caller, moved.tags) : undefined
+      }
       return encoder.isReadable(moved.format, moved.bytes) ? moved : undefined
     } catch (err) {
       log('former owner %s could not be asked - %e', owner.id, err)

@@ -1,8 +1,10 @@
-// Limits how many loads run at a time. The others wait, first come, first served, in a queue that limits both its length and the wait.
+// Limits how many loads run at a time. The others wait, first come, first served, in a queue that limits both its
+// length and the wait.
 //
-// A burst, such as a batch, may wait for as long as MAX_LOAD_WAIT, because a burst ends. When loads keep coming faster than the
-// loader can run them, a long queue is of no use: all callers would wait long, even well after the overload has
-// ended. Then the queue is kept as short as OVERLOADED_WAIT: an admitted caller has its answer soon, and the others are refused at once.
+// A burst, such as a batch, may wait for as long as MAX_LOAD_WAIT, because a burst ends. When loads keep coming faster
+// than the loader can run them, a long queue is of no use: all callers would wait long, even well after the overload
+// has ended. Then the queue is kept as short as OVERLOADED_WAIT: an admitted caller has its answer soon, and the others
+// are refused at once.
 
 import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOAD_PATIENCE, OVERLOADED_WAIT } from '../util/constants.js'
 import { OverloadedError } from '../api/errors.js'
@@ -45,7 +47,8 @@ export class LoadQueue<T> {
    * one load: that load has not begun, so it is new enough for any caller. Otherwise each removal of a popular
    * key would add a load to the queue.
    *
-   * @throws OverloadedError when too many callers wait already, or when the load's turn would come too late, or has not come in time
+   * @throws OverloadedError when too many callers wait already, or when the load's turn would come too late, or has not
+   * come in time
    */
   run (key: string, caller: Abortable, work: Work<T>): Promise<T> {
     if (this.#running >= this.#limit) return this.#wait(key, caller, work)
@@ -96,10 +99,17 @@ export class LoadQueue<T> {
   /** @param isNew - the caller does not join a load that already waits */
   #hasRoom (isNew: boolean): boolean {
     if (this.#callers >= MAX_QUEUED_LOADS) return false
-    return !isNew || this.#waiting.size === 0 || this.#pace.wait(this.#waiting.size + 1) <= (this.#isShort ? OVERLOADED_WAIT : MAX_LOAD_WAIT)
+    return (
+      !isNew ||
+      this.#waiting.size === 0 ||
+      this.#pace.wait(this.#waiting.size + 1) <= (this.#isShort ? OVERLOADED_WAIT : MAX_LOAD_WAIT)
+    )
   }
 
-  /** Refuses the loads at the end of the queue when it becomes overloaded. The loads before them have waited longer, and have their turn soon. */
+  /**
+   * Refuses the loads at the end of the queue when it becomes overloaded. The loads before them have waited longer, and
+   * have their turn soon.
+   */
   #keepShort (): void {
     if (this.#isShort || !this.#watch.isOverloaded) return
     this.#isShort = true
@@ -122,7 +132,9 @@ export class LoadQueue<T> {
         this.#timer = this.#clock.setTimeout(this.#look, left)
         return
       }
-      this.#takeOut(key)?.fail(new OverloadedError(`a load did not have its turn within ${MAX_LOAD_WAIT} ms: ${this.#running} are running`))
+      this.#takeOut(key)?.fail(
+        new OverloadedError(`a load did not have its turn within ${MAX_LOAD_WAIT} ms: ${this.#running} are running`)
+      )
     }
   }
 
@@ -224,10 +236,13 @@ export class LoadPace {
   }
 }
 
-// Tells an overloaded queue from a queue that is long because of a burst, or because a steady number of callers wait. An overloaded
-// queue gets more loads than can be run, so it keeps growing or keeps refusing.
+// Tells an overloaded queue from a queue that is long because of a burst, or because a steady number of callers wait.
+// An overloaded queue gets more loads than can be run, so it keeps growing or keeps refusing.
 
-/** A queue counts as growing if it gains this share of its length in a span of OVERLOAD_PATIENCE. Mere fluctuation is less. */
+/**
+ * A queue counts as growing if it gains this share of its length in a span of OVERLOAD_PATIENCE. Mere fluctuation is
+ * less.
+ */
 const GROWTH = 0.1
 /** The queue is overloaded after it has grown in this many spans in a row. A burst accounts for only one span. */
 const SPANS = 2
@@ -268,7 +283,10 @@ export class OverloadWatch {
     if (now - this.#refusesSince >= OVERLOAD_PATIENCE) this.#isOverloaded = true
   }
 
-  /** A caller has found the queue empty. That ends an overload only if nobody was refused for a while: a short queue also empties between any two lots of loads. */
+  /**
+   * A caller has found the queue empty. That ends an overload only if nobody was refused for a while: a short queue
+   * also empties between any two lots of loads.
+   */
   foundEmpty (now: number): void {
     if (now - this.#refusedAt < OVERLOAD_PATIENCE) return
     this.#isOverloaded = false

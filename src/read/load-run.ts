@@ -45,7 +45,9 @@ export class LoadRun {
         this.#abort(reason)
         fail(reason)
       }
-      const timer = clock.setTimeout(() => { stop(new TimeoutError(`the loader did not settle within ${timeout} ms`)) }, timeout)
+      const timer = clock.setTimeout(() => {
+        stop(new TimeoutError(`the loader did not settle within ${timeout} ms`))
+      }, timeout)
       // the result of a loader that settles after it was stopped is ignored
       const succeed = (value: T): void => {
         clock.clearTimeout(timer)
@@ -91,8 +93,9 @@ class WithSignal {
   }
 
   /**
-   * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one getter: with
-   * a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
+   * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
+   * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each
+   * load.
    */
   static readonly #SIGNAL: PropertyDescriptor = {
     enumerable: true,

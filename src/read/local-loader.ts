@@ -43,7 +43,10 @@ export interface LocalLoaderInit<V> {
   /** From 0 to 1, as Math.random. */
   random: () => number
   isOwner: (key: string) => boolean
-  /** How many rounds of the event loop it takes until each member with waiting requests has had a turn; undefined = there are no other members. */
+  /**
+   * How many rounds of the event loop it takes until each member with waiting requests has had a turn; undefined =
+   * there are no other members.
+   */
   waiting: () => number | undefined
   /** Whether this member has a value for the key, however old. */
   isKnown: (key: string) => boolean
@@ -54,16 +57,22 @@ export interface LocalLoaderInit<V> {
   observer?: Observer | undefined
 }
 
-/** The call of `loadMany` begins after this many rounds of the event loop without a new key. In an idle process they take microseconds. */
+/**
+ * The call of `loadMany` begins after this many rounds of the event loop without a new key. In an idle process they
+ * take microseconds.
+ */
 const QUIET_ROUNDS = 2
 /**
- * Gathering ends after MOST_GATHERING ms: in a busy process a round takes as long, and nearly each one brings some key. Only while the rest of a list may be unread
- * does it go on, for MOST_ROUNDS rounds or LONGEST_GATHERING ms.
+ * Gathering ends after MOST_GATHERING ms: in a busy process a round takes as long, and nearly each one brings some key.
+ * Only while the rest of a list may be unread does it go on, for MOST_ROUNDS rounds or LONGEST_GATHERING ms.
  */
 const MOST_GATHERING = 5
 const MOST_ROUNDS = 50
 const LONGEST_GATHERING = 150
-/** Milliseconds that gathered keys wait for keys of the same moment that are first sought at a former owner. A healthy member answers in a few ms, on a busy machine in some hundred. */
+/**
+ * Milliseconds that gathered keys wait for keys of the same moment that are first sought at a former owner. A healthy
+ * member answers in a few ms, on a busy machine in some hundred.
+ */
 const MOST_EXPECTING = TAKE_OVER_TIMEOUT
 
 /** Keys that are wanted at about the same time, and go into one call of the loader. */
@@ -122,13 +131,20 @@ export class LocalLoader<V> {
     return this.#init.settings.load !== undefined || this.#init.settings.loadMany !== undefined
   }
 
-  /** Passes on the result of `work`, a request to a former owner. Gatherings wait for it, because its key is loaded next if it brings no value. */
+  /**
+   * Passes on the result of `work`, a request to a former owner. Gatherings wait for it, because its key is loaded next
+   * if it brings no value.
+   */
   expect<T> (work: Promise<T>): Promise<T> {
     this.#expected.add(work)
     return work.finally(() => this.#expected.delete(work))
   }
 
-  /** @param previous - see {@link run} @returns undefined, without a promise, in a group without a loader @throws LoadError | CodecError | ValueTooLargeError | OverloadedError */
+  /**
+   * @param previous - see {@link run}
+   * @returns undefined, without a promise, in a group without a loader
+   * @throws LoadError | CodecError | ValueTooLargeError | OverloadedError
+   */
   load (key: string, caller: Abortable, previous?: Previous<V>): Promise<Loaded> | undefined {
     const { load, loadMany, source } = this.#init.settings
     if (loadMany !== undefined) return this.#gather(key, caller, loadMany)
@@ -156,10 +172,19 @@ export class LocalLoader<V> {
   }
 
   #traced<T> (work: Work<T>, load: Omit<LoadTrace, 'isOwner'>): Work<T> {
-    return LOAD.start.hasSubscribers ? callers => traced(LOAD, () => work(callers), { ...load, isOwner: this.#init.isOwner(load.key) }) : work
+    return LOAD.start.hasSubscribers
+      ? callers => traced(LOAD, () => work(callers), { ...load, isOwner: this.#init.isOwner(load.key) })
+      : work
   }
 
-  async #run (key: string, callers: Abortable, make: Make<V>, said: Said, previous: LoadContext<V>['previous'], source: LoaderSource): Promise<Loaded> {
+  async #run (
+    key: string,
+    callers: Abortable,
+    make: Make<V>,
+    said: Said,
+    previous: LoadContext<V>['previous'],
+    source: LoaderSource
+  ): Promise<Loaded> {
     const run = new LoadRun()
     const ended = this.#begin([key], run)
     try {
@@ -181,7 +206,10 @@ export class LocalLoader<V> {
   /** Adds the key to the next call of `loadMany`. The call does not wait unless further keys keep coming. */
   #gather (key: string, caller: Abortable, loadMany: LoadMany<V>): Promise<Loaded> {
     let gathering = this.#gathering
-    if (gathering === undefined || (gathering.wanted.size >= this.#init.settings.maxBatch && !gathering.wanted.has(key))) gathering = this.#startGathering(key, loadMany)
+    if (
+      gathering === undefined ||
+      (gathering.wanted.size >= this.#init.settings.maxBatch && !gathering.wanted.has(key))
+    ) { gathering = this.#startGathering(key, loadMany) }
     const { wanted, callers } = gathering
     const waiting = wanted.get(key) ?? new Waiting<Loaded>()
     wanted.set(key, waiting)
@@ -205,10 +233,14 @@ export class LocalLoader<V> {
       this.#probesLeft = Math.min(MAX_PROBES, this.#probesLeft + keys.length / KEYS_PER_PROBE)
       return this.#traced(() => this.#loadOrSplit(gathering, keys, deadline), { group, key, keys })(callers)
     })
-    this.#gathered(gathering).then(() => gathering.wanted.size === 0 ? undefined : this.#calls.run(`${++this.#gatherings}`, gathering.callers, call)).catch((err: unknown) => {
-      this.#close(gathering)
-      for (const waiting of gathering.wanted.values()) waiting.fail(err)
-    })
+    this.#gathered(gathering)
+      .then(() =>
+        gathering.wanted.size === 0 ? undefined : this.#calls.run(`${++this.#gatherings}`, gathering.callers, call)
+      )
+      .catch((err: unknown) => {
+        this.#close(gathering)
+        for (const waiting of gathering.wanted.values()) waiting.fail(err)
+      })
     return gathering
   }
 
@@ -222,12 +254,16 @@ export class LocalLoader<V> {
     await this.#quiet(() => wanted.size)
   }
 
-  /** Resolves when a count has stopped growing. Requests of other members are read a turn at a time, so not every round brings keys. */
+  /**
+   * Resolves when a count has stopped growing. Requests of other members are read a turn at a time, so not every round
+   * brings keys.
+   */
   async #quiet (count: () => number, begin = this.#init.clock.now(), getsBefore = this.#init.gets()): Promise<void> {
     const { clock, waiting, gets } = this.#init
     // a long batch begins MAX_BATCH_KEYS keys in each round, of which few may be missing
     const mayBeCut = (): boolean => waiting() !== 0 || count() >= FEW_KEYS || gets() - getsBefore >= MAX_BATCH_KEYS
-    const isLate = (rounds: number): boolean => clock.now() >= begin + (rounds < MOST_ROUNDS && mayBeCut() ? LONGEST_GATHERING : MOST_GATHERING)
+    const isLate = (rounds: number): boolean =>
+      clock.now() >= begin + (rounds < MOST_ROUNDS && mayBeCut() ? LONGEST_GATHERING : MOST_GATHERING)
     for (let quiet = 0, rounds = 0; quiet < this.#patience && !isLate(rounds); rounds++) {
       const before = count()
       await untilNextRound(this.#init.clock)
@@ -281,8 +317,14 @@ export class LocalLoader<V> {
   }
 
   /** Calls `loadMany` once, and settles the keys. @returns why the call failed as a whole, if it did */
-  async #callMany (gathering: Gathering<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
-    const { group, settings: { loadMany = gathering.loadMany } } = this.#init
+  async #callMany (
+    gathering: Gathering<V>,
+    keys: string[]
+  ): Promise<{ cause: unknown; isThrown: boolean } | undefined> {
+    const {
+      group,
+      settings: { loadMany = gathering.loadMany }
+    } = this.#init
     const run = new LoadRun()
     const said = new Map<string, Said>(keys.map(key => [key, {}]))
     const saidOf = (key: unknown): Said | undefined => {
@@ -339,7 +381,11 @@ export class LocalLoader<V> {
     }
   }
 
-  /** Counts a run. @returns a function to call when the run ends, with its failure, if any, and the number of values that it brought nevertheless */
+  /**
+   * Counts a run.
+   * @returns a function to call when the run ends, with its failure, if any, and the number of values that it brought
+   * nevertheless
+   */
   #begin (keys: readonly string[], run: LoadRun): (failure?: unknown, brought?: number) => void {
     const { clock, observer, isOwner, isKnown } = this.#init
     const key = keys[0] as string
@@ -350,13 +396,18 @@ export class LocalLoader<V> {
       const now = clock.now()
       const outcome = failure === undefined ? 'ok' : outcomeOf(run)
       if (failure !== undefined) this.counts.loadErrors++
-      if (outcome === 'error' || outcome === 'timeout') this.times.failed(messageOf((failure as Error).cause ?? failure), now)
+      if (outcome === 'error' || outcome === 'timeout') {
+        this.times.failed(messageOf((failure as Error).cause ?? failure), now)
+      }
       this.times.add(key, now - begin, now, brought > 0 ? 'ok' : outcome, !keys.some(isKnown))
       observer?.loadEnded(isOwner(key), outcome, now - begin)
     }
   }
 
-  /** Call this only when the {@link Breather} has room. @param keys - how many keys the run has loaded: they share its time */
+  /**
+   * Call this only when the {@link Breather} has room.
+   * @param keys - how many keys the run has loaded: they share its time
+   */
   #encode (key: string, value: V, { ttl, tags = NO_TAGS }: Said, run: LoadRun, keys = 1): Loaded {
     const { group, encoder, settings, random, clock } = this.#init
     const bytes = this.#breather.work(() => {
@@ -369,7 +420,13 @@ export class LocalLoader<V> {
       warnOnce('GROUPCACHE_TOO_MANY_TAGS', group, problem)
       return { bytes, ttl: 0, tags: NO_TAGS, isForNow: true }
     }
-    return { bytes, ttl: jittered(ttl ?? settings.ttl, random), tags, isForNow: ttl === 0, took: (clock.now() - run.begin) / keys }
+    return {
+      bytes,
+      ttl: jittered(ttl ?? settings.ttl, random),
+      tags,
+      isForNow: ttl === 0,
+      took: (clock.now() - run.begin) / keys
+    }
   }
 
   #asLoadError (key: string): (cause: unknown) => never {
@@ -406,14 +463,16 @@ function valuesOf<V> (many: Many<V>, keys: string[], check: (key: unknown) => un
     if (many.length === keys.length) return many as ReadonlyArray<V | Error>
     throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
   }
-  if (!isMap(many)) throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
+  if (!isMap(many)) {
+    throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
+  }
   const values = new Map<string, unknown>()
   for (const [key, value] of many) if (check(key) !== undefined) values.set(String(key), value)
   return keys.map(key => values.get(key) as V | Error)
 }
 
-// Lets the event loop run between two large values. Each value is encoded synchronously, so loads that end together would be encoded
-// back to back, before any other event is handled.
+// Lets the event loop run between two large values. Each value is encoded synchronously, so loads that end together
+// would be encoded back to back, before any other event is handled.
 
 /** Milliseconds of encoding allowed in one round of the event loop; a value that has begun is finished. */
 export const BREATH = 10
@@ -438,7 +497,10 @@ export class Breather {
     return this.#used >= BREATH || this.#waiting.length > 0
   }
 
-  /** Resolves in a round that has room, first come, first served. The caller must then call {@link work}, which lets the next waiter in. */
+  /**
+   * Resolves in a round that has room, first come, first served. The caller must then call {@link work}, which lets the
+   * next waiter in.
+   */
   breath (): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(resolve)

@@ -1,8 +1,11 @@
-// Has another member load a value. This member owns the key but has no loader; the other member has a loader, and may own no keys at all.
+// Has another member load a value. This member owns the key but has no loader; the other member has a loader, and may
+// own no keys at all.
 //
-//   asker ── GET ──► owner: 1. begins a load ── GET 'load' ──► the asker, or another member that loads: 2. calls its loader ──► owner: 3. keeps the value, and answers all who wait
+//   asker ── GET ──► owner: 1. begins a load ── GET 'load' ──► the asker, or another member that loads: 2. calls its
+//   loader ──► owner: 3. keeps the value, and answers all who wait
 //
-// The second step never joins a load that is under way there: the key may have been removed since that load began, and that member may be the last to hear of the removal.
+// The second step never joins a load that is under way there: the key may have been removed since that load began, and
+// that member may be the last to hear of the removal.
 
 import { Entry } from '../store/entry.js'
 import { MAX_ASKED } from '../util/constants.js'
@@ -41,8 +44,16 @@ export class OtherLoaders<V> {
     return this.#init.peers.loaders().length > 0
   }
 
-  /** @param asker - the member that wants the value @returns undefined if no member has a loader @throws the loader's error, or the reason why no member could be asked */
-  async load (key: string, flight: Abortable & { throwIfAborted: () => void }, asker?: string): Promise<Loaded | undefined> {
+  /**
+   * @param asker - the member that wants the value
+   * @returns undefined if no member has a loader
+   * @throws the loader's error, or the reason why no member could be asked
+   */
+  async load (
+    key: string,
+    flight: Abortable & { throwIfAborted: () => void },
+    asker?: string
+  ): Promise<Loaded | undefined> {
     const { peers, log } = this.#init
     let failure: Error | undefined
     for (const id of peers.loaders(asker).slice(0, MAX_ASKED)) {
@@ -58,7 +69,10 @@ export class OtherLoaders<V> {
           continue
         }
         log('%s could not be asked to load a value - %e', id, err)
-        failure = err instanceof OverloadedError || err instanceof PeerUnreachableError ? err : new PeerUnreachableError(id, messageOf(err), err)
+        failure =
+          err instanceof OverloadedError || err instanceof PeerUnreachableError
+            ? err
+            : new PeerUnreachableError(id, messageOf(err), err)
       } finally {
         this.#underWay.delete(key)
       }
@@ -88,8 +102,16 @@ export class OtherLoaders<V> {
 /** The result of asking one member to load. */
 export type LoadedAt<V> = { readonly value: V } | 'no loader'
 
-/** Has one member run its loader, whoever owns the key. Nobody keeps the value. @throws the loader's error, or the reason why the member could not be asked */
-export async function loadAt<V> (id: string, key: string, caller: Abortable, { name, peers, decode }: { name: string, peers: Peers, decode: (entry: Entry<V>) => V }): Promise<LoadedAt<V>> {
+/**
+ * Has one member run its loader, whoever owns the key. Nobody keeps the value.
+ * @throws the loader's error, or the reason why the member could not be asked
+ */
+export async function loadAt<V> (
+  id: string,
+  key: string,
+  caller: Abortable,
+  { name, peers, decode }: { name: string; peers: Peers; decode: (entry: Entry<V>) => V }
+): Promise<LoadedAt<V>> {
   try {
     const found = await peers.network.peer(id).fetch(name, key, 'load', { caller })
     return found === undefined ? 'no loader' : { value: decode(new Entry<V>(new Uint8Array(found.bytes), found.tags)) }
@@ -101,13 +123,39 @@ export async function loadAt<V> (id: string, key: string, caller: Abortable, { n
 
 // The owner's old value of a key, as the member that renews the value gets it.
 
-export interface Old<V> { readonly previous: LoadContext<V>['previous'], readonly fallback: Entry<V> | undefined, readonly tags: readonly string[] }
+export interface Old<V> {
+  readonly previous: LoadContext<V>['previous']
+  readonly fallback: Entry<V> | undefined
+  readonly tags: readonly string[]
+}
 
-/** Fetches the owner's old value: as the loader's `previous` and, while `staleIfError` allows, as the fallback for an error. Undefined if the owner has none, cannot be asked, or writes another format. */
-export async function oldAt<V> (owner: string, key: string, caller: Abortable, { name, cache, encoder, peers, clock }: Omit<OtherLoadersInit<V>, 'log'>): Promise<Old<V> | undefined> {
-  const found = await peers.network.peer(owner).fetch(name, key, 'outdated', { caller }).catch(() => undefined)
+/**
+ * Fetches the owner's old value: as the loader's `previous` and, while `staleIfError` allows, as the fallback for an
+ * error. Undefined if the owner has none, cannot be asked, or writes another format.
+ */
+export async function oldAt<V> (
+  owner: string,
+  key: string,
+  caller: Abortable,
+  { name, cache, encoder, peers, clock }: Omit<OtherLoadersInit<V>, 'log'>
+): Promise<Old<V> | undefined> {
+  const found = await peers.network
+    .peer(owner)
+    .fetch(name, key, 'outdated', { caller })
+    .catch(() => undefined)
   if (found === undefined || !encoder.isReadable(found.format, found.bytes)) return undefined
   const since = clock.now() - found.ttl
   const entry = new Entry<V>(new Uint8Array(found.bytes), found.tags)
-  return { previous: { get value () { return cache.decode(key, entry) }, get age () { return clock.now() - since } }, fallback: found.mayKeep ? entry : undefined, tags: entry.tags }
+  return {
+    previous: {
+      get value () {
+        return cache.decode(key, entry)
+      },
+      get age () {
+        return clock.now() - since
+      }
+    },
+    fallback: found.mayKeep ? entry : undefined,
+    tags: entry.tags
+  }
 }

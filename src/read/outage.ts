@@ -1,6 +1,7 @@
-// Tells an outage of a loader's source, such as a database, from single bad records. In an outage, values that came at some rate stop
-// coming, so this counts the values that would have come by now. Bad records do not change the rate of the other keys. If all other keys are in
-// memory, so that nothing else is loaded, bad records account for few of the gets.
+// Tells an outage of a loader's source, such as a database, from single bad records. In an outage, values that came at
+// some rate stop coming, so this counts the values that would have come by now. Bad records do not change the rate of
+// the other keys. If all other keys are in memory, so that nothing else is loaded, bad records account for few of the
+// gets.
 
 /** The rate is measured over spans of SPAN milliseconds, and never over less than LEAST_SPAN. */
 const SPAN = 10_000
@@ -48,7 +49,10 @@ export class Outage {
     this.#gets = gets
   }
 
-  /** How many distinct keys have failed since a load brought a value, up to {@link MAX_KEYS}; 0 if the failures were few of the gets meanwhile. */
+  /**
+   * How many distinct keys have failed since a load brought a value, up to {@link MAX_KEYS}; 0 if the failures were few
+   * of the gets meanwhile.
+   */
   get keys (): number {
     return this.#isWide || this.#areMany() ? this.#failed.size : 0
   }
@@ -60,7 +64,9 @@ export class Outage {
 
   /** Whether loads are running, and none has brought a value or failed for much longer than a typical load takes. */
   isStuck (now: number): boolean {
-    return this.running > 0 && !this.#hasReason && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
+    return (
+      this.running > 0 && !this.#hasReason && this.waitingFor(now) > Math.max(LEAST_PATIENCE, PATIENCE * this.#typical)
+    )
   }
 
   /** How many values would have come meanwhile, at the earlier rate. */

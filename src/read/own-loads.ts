@@ -40,8 +40,9 @@ export interface OwnLoadsInit<V> {
 }
 
 /**
- * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died, finding that out
- * takes only a moment, unless this member is busy. Without that answer the value is not kept, and the next get loads again.
+ * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died,
+ * finding that out takes only a moment, unless this member is busy. Without that answer the value is not kept, and the
+ * next get loads again.
  */
 const TOUCH_TIMEOUT = 1_000
 /** The result of a get that finds no value in a group without a loader. */
@@ -112,7 +113,11 @@ export class OwnLoads<V> {
     this.#source.age(ms)
   }
 
-  /** Loads a key: into the main cache if this member owns it, else as a stand-in. @param caller - stops waiting when it is aborted @param why - the reason for the load, as far as the caller knows it */
+  /**
+   * Loads a key: into the main cache if this member owns it, else as a stand-in.
+   * @param caller - stops waiting when it is aborted
+   * @param why - the reason for the load, as far as the caller knows it
+   */
   async load (key: string, caller?: Abortable, why: Try = {}): Promise<Entry<V>> {
     for (;;) {
       const flight = this.#flightFor(key, why)
@@ -137,11 +142,22 @@ export class OwnLoads<V> {
   loadFor (owner: string, key: string, caller: Abortable, isOld: boolean): Promise<Loaded> | undefined {
     const { loader } = this.#init
     if (!loader.isThere) return undefined
-    return this.forOthers.start(key, flight => this.unlessFailed(key, flight, async () => {
-      const old = isOld ? await oldAt(owner, key, flight, this.#init) : undefined
-      // the key, or a tag of the value, may be removed while this waits for its turn
-      return loader.load(key, flight, () => old !== undefined && flight.mayKeep(old.tags) ? old.previous : undefined) as Promise<Loaded>
-    }, { isKnown: isOld })).wait({ caller })
+    return this.forOthers
+      .start(key, flight =>
+        this.unlessFailed(
+          key,
+          flight,
+          async () => {
+            const old = isOld ? await oldAt(owner, key, flight, this.#init) : undefined
+            // the key, or a tag of the value, may be removed while this waits for its turn
+            return loader.load(key, flight, () =>
+              old !== undefined && flight.mayKeep(old.tags) ? old.previous : undefined
+            ) as Promise<Loaded>
+          },
+          { isKnown: isOld }
+        )
+      )
+      .wait({ caller })
   }
 
   /** Asks the member that loads `key` for this member which keys its load waits for. */
@@ -158,15 +174,24 @@ export class OwnLoads<V> {
   /** @returns whether a load has begun */
   #renew (key: string): boolean {
     const { cache, clock, log, peers } = this.#init
-    if (!this.canLoad || !peers.isOpen || !peers.isOwner(key) || this.flights.get(key) !== undefined || cache.owned(key, clock.now()) !== undefined) return false
-    this.#flightFor(key, { isGranted: true }).goOn(err => { log('a value could not be loaded anew - %e', err) })
+    if (
+      !this.canLoad ||
+      !peers.isOpen ||
+      !peers.isOwner(key) ||
+      this.flights.get(key) !== undefined ||
+      cache.owned(key, clock.now()) !== undefined
+    ) { return false }
+    this.#flightFor(key, { isGranted: true }).goOn(err => {
+      log('a value could not be loaded anew - %e', err)
+    })
     return true
   }
 
   /**
    * A load goes on if its key went to another member, but its result is not kept: 1. the load
-   * begins; 2. the key goes to another member, is loaded and removed there; 3. the key comes back. A value loaded in place of an owner
-   * that still is the owner is kept: when two members die together, the ring changes for one of them first.
+   * begins; 2. the key goes to another member, is loaded and removed there; 3. the key comes back. A value loaded in
+   * place of an owner that still is the owner is kept: when two members die together, the ring changes for one of them
+   * first.
    */
   onRingChange (): void {
     const { peers } = this.#init
@@ -174,7 +199,9 @@ export class OwnLoads<V> {
     this.arrivals.onRingChange(key => peers.isOwner(key))
     for (const key of this.flights.keys()) {
       const owner = peers.owner(key)
-      if (owner !== peers.self && (owner === undefined || this.flights.get(key)?.inPlaceOf !== owner)) this.flights.detach(key)
+      if (owner !== peers.self && (owner === undefined || this.flights.get(key)?.inPlaceOf !== owner)) {
+        this.flights.detach(key)
+      }
     }
   }
 
@@ -223,7 +250,8 @@ export class OwnLoads<V> {
       flight.strayedAt = clock.now()
       flight.inPlaceOf = owner
     }
-    // a get that asked the owner in vain may continue here in the very tick in which this member inherits the value, before or after it inherits
+    // a get that asked the owner in vain may continue here in the very tick in which this member inherits the value,
+    // before or after it inherits
     const owned = (): Entry<V> | undefined => isStandIn ? undefined : cache.owned(key, clock.now())?.apart()
     const here = owned() ?? secondHere(this.#init, key, isStandIn ? owner : undefined)
     const second = here instanceof Promise ? await here ?? owned() : here
@@ -232,12 +260,14 @@ export class OwnLoads<V> {
       this.takenOver++
       return second
     }
-    // 1. the others are asked whether a second copy counts; 2. its owner is given up, one of many on a machine; 3. the copy is this member's own now, or waits for the next owner
+    // 1. the others are asked whether a second copy counts; 2. its owner is given up, one of many on a machine; 3. the
+    //    copy is this member's own now, or waits for the next owner
     if (here instanceof Promise && peers.owner(key) !== owner) return this.#run(key, flight, why)
     // ask for the lease now, so that the answer comes while the load runs
     const footing = isStandIn ? this.#footing(owner) : undefined
     try {
-      // the new owner may not have the group yet, and this member still has the value: it only needs contact with that owner to serve it
+      // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
+      // owner to serve it
       if (footing !== undefined && cache.isMoved(key) && typeof await footing === 'object') {
         const copy = cache.copy(key, clock.now())
         if (copy !== undefined) return copy.apart()
@@ -245,14 +275,21 @@ export class OwnLoads<V> {
       // also waits where nobody is asked: the loader must not run before the flight's first caller has joined it
       const moved = await (owner === peers.self && !former.mayHold ? undefined : this.#seek(key, flight, isStandIn))
       if (moved instanceof Entry) return moved
-      const content = moved ?? (loader.isThere ? await this.unlessFailed(key, flight, () => loader.load(key, flight), why) : await this.#loadElsewhere(key, flight, why.asker))
+      const content =
+        moved ??
+        (loader.isThere
+          ? await this.unlessFailed(key, flight, () => loader.load(key, flight), why)
+          : await this.#loadElsewhere(key, flight, why.asker))
       if (content === undefined) return NOTHING
       if (peers.isOwner(key)) return this.#storeOwned(key, content, flight.mayKeep(content.tags))
       const under = await footing
       const keep = under !== undefined && under !== 'lost' && flight.mayKeep(content.tags)
       return cache.storeStandIn(key, content, { keep, lease: typeof under === 'object' ? under : undefined, owner })
     } catch (err) {
-      const old = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.detached ? cache.fallback(key, clock.now()) : undefined
+      const old =
+        (isLoadFailure(err) || err instanceof OverloadedError) && !flight.detached
+          ? cache.fallback(key, clock.now())
+          : undefined
       if (old !== undefined) return old.apart()
       throw err
     }
@@ -273,8 +310,16 @@ export class OwnLoads<V> {
     return cache.storeOwned(key, content, { keep: mayKeep && !isForNow })
   }
 
-  /** Runs `work`, unless the key failed a moment ago, or the source has failed so often that this key must wait for a later try; see source.ts. */
-  async unlessFailed<T> (key: string, flight: { readonly isUntouched: boolean }, work: () => T | Promise<T>, why: Try = {}): Promise<T> {
+  /**
+   * Runs `work`, unless the key failed a moment ago, or the source has failed so often that this key must wait for a
+   * later try; see source.ts.
+   */
+  async unlessFailed<T>(
+    key: string,
+    flight: { readonly isUntouched: boolean },
+    work: () => T | Promise<T>,
+    why: Try = {}
+  ): Promise<T> {
     const failure = why.isGranted === true ? undefined : this.#source.refusal(key, this.#attempt(key, why))
     if (failure !== undefined) {
       const isOfOtherKey = failure instanceof LoadError && failure.key !== key
@@ -297,7 +342,10 @@ export class OwnLoads<V> {
     return { isKnown: true, hasOld: (cache.fallback(key, now) ?? cache.stale(key, now)) !== undefined, earlier }
   }
 
-  /** Fetches the value from a former owner if this member owns the key, else from the holder of its second copy. @returns an entry if the value came with others, and is stored already */
+  /**
+   * Fetches the value from a former owner if this member owns the key, else from the holder of its second copy.
+   * @returns an entry if the value came with others, and is stored already
+   */
   async #seek (key: string, flight: Flight<Entry<V>>, isStandIn: boolean): Promise<Entry<V> | Loaded | undefined> {
     const { cache, clock, former, loader, peers } = this.#init
     const arriving = isStandIn ? undefined : this.arrivals.expect([key])
@@ -323,16 +371,17 @@ export class OwnLoads<V> {
 // Decides which flights a new get may join.
 
 /**
- * Milliseconds. A removal waits at least MAX_STANDSTILL for a member that does not confirm it, and a value may pass through two
- * flights: the asker's and the loader's.
+ * Milliseconds. A removal waits at least MAX_STANDSTILL for a member that does not confirm it, and a value may pass
+ * through two flights: the asker's and the loader's.
  */
 const MOMENT = MAX_STANDSTILL / 4
 
 /**
- * Returns the flight for a key, if a get may join it. An answer of the owner counts only as long as there is contact with the owner. But 1. the
- * owner cannot be reached from here, and the value is loaded in its place; 2. the key is removed, and this member, which does not confirm, is waited
- * out; 3. a get begins here: it must not be answered with the result of that load. So a get joins such a flight in its first moment, and later only if
- * this member would have been told of a removal. A member without a lease is not waited for, and never joins.
+ * Returns the flight for a key, if a get may join it. An answer of the owner counts only as long as there is contact
+ * with the owner. But 1. the owner cannot be reached from here, and the value is loaded in its place; 2. the key is
+ * removed, and this member, which does not confirm, is waited out; 3. a get begins here: it must not be answered with
+ * the result of that load. So a get joins such a flight in its first moment, and later only if this member would have
+ * been told of a removal. A member without a lease is not waited for, and never joins.
  */
 export function joinable<T> (flights: Flights<T>, key: string, peers: Peers, clock: Clock): Flight<T> | undefined {
   const flight = flights.get(key)

@@ -1,7 +1,16 @@
-// Gets of keys that other members own: chooses the member to ask, and handles its answer. The usual path creates no promise.
+// Gets of keys that other members own: chooses the member to ask, and handles its answer. The usual path creates no
+// promise.
 
 import { MAX_ASKED } from '../util/constants.js'
-import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isAnswer, isCircular, isLoadFailure, messageOf } from '../api/errors.js'
+import {
+  GroupNotFoundError,
+  OverloadedError,
+  PeerUnreachableError,
+  isAnswer,
+  isCircular,
+  isLoadFailure,
+  messageOf
+} from '../api/errors.js'
 import { LOAD, inThisContext } from '../observability/tracing.js'
 import { GET_MANY } from '../rpc/wire/messages.js'
 import type { Entry } from '../store/entry.js'
@@ -17,7 +26,10 @@ import type { Peers } from './peers.js'
 import type { GroupSettings } from './settings.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Milliseconds until the others have also given up a member that this node has given up: each judges for itself, within half a second of the others. */
+/**
+ * Milliseconds until the others have also given up a member that this node has given up: each judges for itself, within
+ * half a second of the others.
+ */
 const VERDICTS_WITHIN = 600
 
 export interface RemoteReadsInit<V> {
@@ -56,22 +68,38 @@ export class RemoteReads<V> {
     this.#init = init
   }
 
-  /** Asks the owner of a key, then its successor, then whoever comes after those that are gone; when none can answer, the value is loaded here. */
+  /**
+   * Asks the owner of a key, then its successor, then whoever comes after those that are gone; when none can answer,
+   * the value is loaded here.
+   */
   begin (owner: string, flight: Flight<Entry<V>>): void {
     this.#ask(owner, 1, flight)
   }
 
-  /** Asks the owner of many keys for the values that it has without a load. Gives undefined if the answer has another count or format. */
+  /**
+   * Asks the owner of many keys for the values that it has without a load. Gives undefined if the answer has another
+   * count or format.
+   */
   async askMany (owner: string, keys: readonly string[]): Promise<Found<V> | undefined> {
     const { name, peers, encoder, changes, settings: { hot } } = this.#init
     const before = changes()
     const values = await peers.network.peer(owner).call(GET_MANY, { group: name, keys })
     if (values.count !== keys.length || values.format !== encoder.format) return undefined
-    // 1. the ring changes; 2. the former owner is asked, and has not heard of that; 3. the new owner removes the value, and waits for no lease of the former owner
+    // 1. the ring changes; 2. the former owner is asked, and has not heard of that; 3. the new owner removes the value,
+    //    and waits for no lease of the former owner
     const isOwners = (key: string): boolean => !peers.hasChanged || peers.owner(key) === owner
     return {
       next: () => values.next(),
-      take: key => this.#found(key, values, hot !== false && before === changes() && values.mayKeep && (hot.promote === 'always' || values.isPopular) && isOwners(key))
+      take: key =>
+        this.#found(
+          key,
+          values,
+          hot !== false &&
+            before === changes() &&
+            values.mayKeep &&
+            (hot.promote === 'always' || values.isPopular) &&
+            isOwners(key)
+        )
     }
   }
 
@@ -82,7 +110,9 @@ export class RemoteReads<V> {
     const value = cache.decodeOnce(bytes)
     counts.peerHits++
     // keep an existing copy: a get that asked since then got it from the same member, later
-    if (isWorthACopy && !cache.hasCopy(key)) cache.storeCopy(key, { bytes, ttl: values.ttl, tags: values.tags }, { keep: true, lease: values.lease })
+    if (isWorthACopy && !cache.hasCopy(key)) {
+      cache.storeCopy(key, { bytes, ttl: values.ttl, tags: values.tags }, { keep: true, lease: values.lease })
+    }
     return value
   }
 
@@ -101,8 +131,9 @@ export class RemoteReads<V> {
     }
     if (value === undefined) {
       // the member has no loader, and its announcement of that has not arrived
-      if (this.#init.peers.lacksLoader(member)) this.failed(member, turn, flight, new GroupNotFoundError(this.#init.name))
-      else this.failed(member, MAX_ASKED, flight, new Error(`${member} has no value, and found nobody who loads it`))
+      if (this.#init.peers.lacksLoader(member)) {
+        this.failed(member, turn, flight, new GroupNotFoundError(this.#init.name))
+      } else this.failed(member, MAX_ASKED, flight, new Error(`${member} has no value, and found nobody who loads it`))
       return
     }
     const { cache, peers, counts, encoder } = this.#init
@@ -124,7 +155,12 @@ export class RemoteReads<V> {
     } catch (cause) {
       // newer code wrote the value, or another codec without a name did
       cache.remove(flight.key)
-      this.failed(member, MAX_ASKED, flight, new Error(`what ${member} answered cannot be decoded: ${messageOf(cause)}`, { cause }))
+      this.failed(
+        member,
+        MAX_ASKED,
+        flight,
+        new Error(`what ${member} answered cannot be decoded: ${messageOf(cause)}`, { cause })
+      )
       return
     }
     if (flight.isCounted) counts.peerHits++
@@ -136,7 +172,8 @@ export class RemoteReads<V> {
     counts.peerErrors++
     if (!isLoadFailure(err)) this.unanswered++
     if (isWithoutGroup(err)) peers.lacksGroup(member)
-    // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads as a stand-in; 3. the successor gives the owner up too, and loads again as the owner
+    // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads as a stand-in; 3. the
+    // successor gives the owner up too, and loads again as the owner
     if (turn === 1 && isGivenUp(err) && !peers.members.includes(member)) {
       const timer = clock.setTimeout(() => { this.#goOn(member, turn, flight, err) }, VERDICTS_WITHIN)
       flight.whenAborted(() => { clock.clearTimeout(timer) })
@@ -149,11 +186,18 @@ export class RemoteReads<V> {
       const failure = this.mayGoOn(err)
       flight.throwIfAborted()
       const next = this.#next(member, turn, flight.key, failure)
-      flight.strayedAt = next !== undefined && next === peers.owner(flight.key) ? undefined : flight.strayedAt ?? clock.now()
+      flight.strayedAt =
+        next !== undefined && next === peers.owner(flight.key) ? undefined : (flight.strayedAt ?? clock.now())
       const held = this.#held(flight.key)
       if (held !== undefined) flight.land(held.apart())
-      else if (next !== undefined && next !== peers.self) this.#ask(next, turn + 1, flight, isWithoutGroup(failure) && next === peers.owner(flight.key) ? 'get' : 'forwarded')
-      else flight.follow(loadHere(flight.key, flight, failure))
+      else if (next !== undefined && next !== peers.self) {
+        this.#ask(
+          next,
+          turn + 1,
+          flight,
+          isWithoutGroup(failure) && next === peers.owner(flight.key) ? 'get' : 'forwarded'
+        )
+      } else flight.follow(loadHere(flight.key, flight, failure))
     } catch (reason) {
       flight.fail(reason)
     }
@@ -167,24 +211,32 @@ export class RemoteReads<V> {
   }
 
   /**
-   * Chooses the member to ask after `member` has failed. A successor that is merely silent ends the search: waiting in vain for a third member would take longer
-   * than a load. If `member` is off the ring by now, the key's new owner is asked, because that owner's successor must not load.
+   * Chooses the member to ask after `member` has failed. A successor that is merely silent ends the search: waiting in
+   * vain for a third member would take longer than a load. If `member` is off the ring by now, the key's new owner is
+   * asked, because that owner's successor must not load.
    */
   #next (member: string, turn: number, key: string, failure: Error): string | undefined {
     const { peers } = this.#init
     if (isLoadFailure(failure) || turn === MAX_ASKED) return undefined
-    if (turn > 1 && peers.members.includes(member)) return isGone(failure) || isWithoutGroup(failure) ? peers.after(key, member) : undefined
+    if (turn > 1 && peers.members.includes(member)) {
+      return isGone(failure) || isWithoutGroup(failure) ? peers.after(key, member) : undefined
+    }
     return inPlaceOf(member, key, peers)
   }
 
-  /** Decides whether a get goes on elsewhere after a member's failure: returns the failure if so, else throws the error that ends the get. */
+  /**
+   * Decides whether a get goes on elsewhere after a member's failure: returns the failure if so, else throws the error
+   * that ends the get.
+   */
   mayGoOn (err: unknown): Error {
     const { name, settings, log, checkOpen } = this.#init
     const failure = err instanceof Error ? err : new Error(String(err))
     checkOpen()
     // sending a busy member's requests elsewhere does not help: they would take the next member down as well
     if (failure instanceof OverloadedError) throw failure
-    if (isLoadFailure(failure) && (!settings.loadLocallyOnLoadError || isCircular(failure) || isAnswer(failure))) throw failure
+    if (isLoadFailure(failure) && (!settings.loadLocallyOnLoadError || isCircular(failure) || isAnswer(failure))) {
+      throw failure
+    }
     log('a get in group %s goes on elsewhere - %e', name, failure)
     return failure
   }
@@ -218,7 +270,10 @@ function traced (receiver: Receiver): Receiver {
   }
 }
 
-/** The member that answers for a key when `member` cannot: its successor, or the new owner if the ring has changed meanwhile. */
+/**
+ * The member that answers for a key when `member` cannot: its successor, or the new owner if the ring has changed
+ * meanwhile.
+ */
 export function inPlaceOf (member: string, key: string, peers: Peers): string | undefined {
   const owner = peers.owner(key)
   return owner === member ? peers.after(key, member) : owner

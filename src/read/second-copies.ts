@@ -13,12 +13,17 @@ export interface SecondCopiesInit<V> {
 }
 
 /**
- * Until a silent owner is given up, it may remove the value without reaching this member. So this member asks the others for removals, once for all values.
+ * Until a silent owner is given up, it may remove the value without reaching this member. So this member asks the
+ * others for removals, once for all values.
  *
  * @param owner - undefined = any owner
  * @returns the copy, without a promise if it is certainly valid; undefined if there is no valid copy
  */
-export function secondHere<V> ({ cache, peers, clock }: SecondCopiesInit<V>, key: string, owner?: string): Entry<V> | undefined | Promise<Entry<V> | undefined> {
+export function secondHere<V> (
+  { cache, peers, clock }: SecondCopiesInit<V>,
+  key: string,
+  owner?: string
+): Entry<V> | undefined | Promise<Entry<V> | undefined> {
   const now = clock.now()
   const second = cache.second(key, now, { owner })
   if (second !== undefined || cache.knownUntil(key, owner) < now - MISSED_MARGIN) return second

@@ -1,5 +1,6 @@
-// Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, how long they wait, and how the loads went.
-// Only a sample of the gets is measured, and stands for the rest. See observability/figures.ts.
+// Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, how long they
+// wait, and how the loads went. Only a sample of the gets is measured, and stands for the rest. See
+// observability/figures.ts.
 
 import { SLOW_GET, Waits } from './flights.js'
 import { DroppedValues } from './dropped-values.js'
@@ -80,7 +81,10 @@ export function shownKey (key: string): string {
 /** A key whose count fades below this is forgotten. */
 const NOTHING_LEFT = 0.1
 
-/** Finds the keys that are asked for most: the Space-Saving algorithm (Metwally et al., 2005), with counts that fade, so that keys which are no longer hot give way. */
+/**
+ * Finds the keys that are asked for most: the Space-Saving algorithm (Metwally et al., 2005), with counts that fade, so
+ * that keys which are no longer hot give way.
+ */
 export class HotKeys {
   readonly #counts = new Map<string, HotKey>()
 
@@ -166,7 +170,8 @@ export class LoadTimes {
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
     const others = this.#slow.filter(slow => slow.key !== key && now - slow.at < REMEMBERED_FOR)
     const before = this.#slow.find(slow => slow.key === key)
-    const slow = before !== undefined && before.ms > ms && now - before.at < REMEMBERED_FOR ? before : { key, ms, at: now }
+    const slow =
+      before !== undefined && before.ms > ms && now - before.at < REMEMBERED_FOR ? before : { key, ms, at: now }
     this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
   }
 

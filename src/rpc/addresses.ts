@@ -35,8 +35,12 @@ function asMultiaddr (text: string): string {
 
 /** The default listen address: all interfaces, by IPv6 if the host has IPv4 on loopback only. */
 export function listenByDefault (interfaces: typeof networkInterfaces = networkInterfaces): string {
-  const onNetwork = Object.values(interfacesOf(interfaces)).flatMap(addresses => addresses ?? []).filter(({ internal }) => !internal)
-  const hasIPv6Alone = onNetwork.some(({ family, address }) => family === 'IPv6' && !address.startsWith('fe80:')) && !onNetwork.some(({ family }) => family === 'IPv4')
+  const onNetwork = Object.values(interfacesOf(interfaces))
+    .flatMap(addresses => addresses ?? [])
+    .filter(({ internal }) => !internal)
+  const hasIPv6Alone =
+    onNetwork.some(({ family, address }) => family === 'IPv6' && !address.startsWith('fe80:')) &&
+    !onNetwork.some(({ family }) => family === 'IPv4')
   return hasIPv6Alone ? '/ip6/::/tcp/0' : '/ip4/0.0.0.0/tcp/0'
 }
 
@@ -71,7 +75,10 @@ export function isName (address: Multiaddr): boolean {
   return address.getComponents().some(({ code }) => NAMES.has(code))
 }
 
-/** The valid addresses among `texts`, each with the member's peer id. The rest are dropped: a peer may have sent nonsense. */
+/**
+ * The valid addresses among `texts`, each with the member's peer id. The rest are dropped: a peer may have sent
+ * nonsense.
+ */
 export function memberAddresses (texts: readonly string[], id: string): Multiaddr[] {
   return texts.flatMap(text => {
     try {
@@ -85,7 +92,10 @@ export function memberAddresses (texts: readonly string[], id: string): Multiadd
   })
 }
 
-/** Recently parsed peer ids, by their text. Each table and each round of mDNS names all members again, and parsing and printing an id takes a tenth of a millisecond. */
+/**
+ * Recently parsed peer ids, by their text. Each table and each round of mDNS names all members again, and parsing and
+ * printing an id takes a tenth of a millisecond.
+ */
 const parsed = new Map<string, PeerId>()
 const MAX_PARSED = 256
 
@@ -102,13 +112,22 @@ export function parsePeerId (text: string): PeerId | undefined {
   }
 }
 
-/** Matches the text of an Ed25519 peer id. The characters are checked here because the decoder accepts some that are not base58 digits. */
+/**
+ * Matches the text of an Ed25519 peer id. The characters are checked here because the decoder accepts some that are not
+ * base58 digits.
+ */
 const ED25519_TEXT = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
-/** The ids of the keys whose bytes are all 0 and all 255. Base58's digits are in the order of ASCII, so the texts between these are the ids of all other keys. */
+/**
+ * The ids of the keys whose bytes are all 0 and all 255. Base58's digits are in the order of ASCII, so the texts
+ * between these are the ids of all other keys.
+ */
 const FIRST_ED25519 = '12D3KooW9pNAk8aiBuGVQtWRdbkLmo5qVL3e2h5UxbN2Nz9ttwiw'
 const LAST_ED25519 = '12D3KooWT3gYEvLJyx1FyyHqrmvdy1tMjpgxmu9aSeKMEuafQtyC'
 
-/** Whether this is a peer id in the form that libp2p itself writes. An id has several forms, and one peer must not be taken for two. */
+/**
+ * Whether this is a peer id in the form that libp2p itself writes. An id has several forms, and one peer must not be
+ * taken for two.
+ */
 export function isPeerIdText (text: string): boolean {
   if (ED25519_TEXT.test(text) && text >= FIRST_ED25519 && text <= LAST_ED25519) return true
   return parsePeerId(text)?.toString() === text
@@ -119,7 +138,10 @@ export function isPeerId (value: unknown): value is PeerId {
   return typeof value === 'object' && value !== null && 'toMultihash' in value
 }
 
-/** Parses the id of a member, which was checked when it came in. @throws InvalidParametersError for an invalid peer id */
+/**
+ * Parses the id of a member, which was checked when it came in.
+ * @throws InvalidParametersError for an invalid peer id
+ */
 export function peerIdOf (id: string): PeerId {
   const peerId = parsePeerId(id)
   if (peerId === undefined) throw new InvalidParametersError(`peer: expected a peer id, got ${id}`)

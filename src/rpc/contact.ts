@@ -92,8 +92,8 @@ export class Contact {
   }
 }
 
-// Tells a slow load from a peer that is gone, and keeps up contact for as long as anybody holds copies of its values. One
-// timer for all requests of a stream.
+// Tells a slow load from a peer that is gone, and keeps up contact for as long as anybody holds copies of its values.
+// One timer for all requests of a stream.
 export interface WatchInit {
   clock: Clock
   /** Milliseconds that the peer may stay silent with a request open. */
@@ -142,7 +142,10 @@ export class SilenceWatch {
     this.#init.clock.clearTimeout(this.#timer)
   }
 
-  /** The next check sees every new copy: a copy is stored in the tick of its answer, and the timer was already running then. */
+  /**
+   * The next check sees every new copy: a copy is stored in the tick of its answer, and the timer was already running
+   * then.
+   */
   readonly #look = (): void => {
     const { clock, contact, timeout, open, isPinged, ping, onSilence, onLook } = this.#init
     this.#timer = undefined
@@ -171,9 +174,15 @@ export class SilenceWatch {
   }
 }
 
-/** Milliseconds between two checks of a peer with open requests. The first check that finds it quiet pings it; it counts as silent if the next one finds no answer. */
+/**
+ * Milliseconds between two checks of a peer with open requests. The first check that finds it quiet pings it; it counts
+ * as silent if the next one finds no answer.
+ */
 const SILENCE_LOOK = 500
-/** The longest silence that a get waits out, in milliseconds, plus one check. The membership has usually decided by then; it takes longer when several members vanish at once, because fewer can confirm. */
+/**
+ * The longest silence that a get waits out, in milliseconds, plus one check. The membership has usually decided by
+ * then; it takes longer when several members vanish at once, because fewer can confirm.
+ */
 const LONG_SILENCE = 4_000
 
 export interface SilenceInit extends Pick<WatchInit, 'clock' | 'open' | 'ping'> {
@@ -183,8 +192,9 @@ export interface SilenceInit extends Pick<WatchInit, 'clock' | 'open' | 'ping'> 
 }
 
 /**
- * Detects within 1.5 s that a peer does not answer: long before it counts as gone, since it may only be busy. A get that has waited for another silent peer does not
- * wait for this one as well. The connection may also be at fault; see passage.ts.
+ * Detects within 1.5 s that a peer does not answer: long before it counts as gone, since it may only be busy. A get
+ * that has waited for another silent peer does not wait for this one as well. The connection may also be at fault; see
+ * passage.ts.
  */
 export class Silence {
   readonly #init: SilenceInit

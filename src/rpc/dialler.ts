@@ -24,7 +24,11 @@ export interface DiallerInit {
   events: Pick<TypedEventTarget<Libp2pEvents>, 'addEventListener' | 'removeEventListener'>
   /** Where a member was last known to listen, peer id included. libp2p forgets addresses after an hour, we do not. */
   addressesOf: (peer: PeerId) => readonly Multiaddr[]
-  /** Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own the same keys. @default every peer is a member */
+  /**
+   * Bare addresses, and non-members that were never connected, are dialled first: until they connect, two members own
+   * the same keys.
+   * @default every peer is a member
+   */
   isMember?: (id: string) => boolean
   /** @default the instance that the whole process shares */
   queue?: DialQueue
@@ -54,7 +58,9 @@ export class Dialler {
   constructor (init: DiallerInit) {
     this.#init = init
     this.#queue = init.queue ?? dialQueue
-    init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => { putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS) })
+    init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => {
+      putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS)
+    })
   }
 
   /** See {@link DialQueue.isCrowded}. */
@@ -69,23 +75,36 @@ export class Dialler {
    */
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
-      const dialAddress = (): Promise<Connection> => this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
+      const dialAddress = (): Promise<Connection> =>
+        this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
       return untilAborted(signal, this.#queue.run(dialAddress, true))
     }
     const id = target.toString()
     const connection = this.#connectionTo(target)
     if (connection !== undefined) return connection
     let underWay = this.#underWay.get(id)
-    if (underWay === undefined) this.#underWay.set(id, underWay = this.#firstConnectionTo(target).finally(() => { this.#underWay.delete(id) }))
+    if (underWay === undefined) {
+      this.#underWay.set(
+        id,
+        (underWay = this.#firstConnectionTo(target).finally(() => {
+          this.#underWay.delete(id)
+        }))
+      )
+    }
     return untilAborted(signal, underWay)
   }
 
   /**
-   * Opens a stream to a peer, with the first of the protocols that the peer knows. Tries the next connection when the chosen one turns out to be closing: 1. both sides had dialled, and have
-   * two; 2. the peer cuts them; 3. this node opens a stream before it knows that either is lost. Other failures, except those in FINAL, are retried once. A connection on which
-   * nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
+   * Opens a stream to a peer, with the first of the protocols that the peer knows. Tries the next connection when the
+   * chosen one turns out to be closing: 1. both sides had dialled, and have two; 2. the peer cuts them; 3. this node
+   * opens a stream before it knows that either is lost. Other failures, except those in FINAL, are retried once. A
+   * connection on which nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
    */
-  async openStream (peer: PeerId, protocol: string | string[], { timeout = CONNECT_TIMEOUT, signal, onConnected }: OpenStreamOptions = {}): Promise<Stream> {
+  async openStream (
+    peer: PeerId,
+    protocol: string | string[],
+    { timeout = CONNECT_TIMEOUT, signal, onConnected }: OpenStreamOptions = {}
+  ): Promise<Stream> {
     let hasFailed = false
     for (let left = MAX_PEER_CONNECTIONS; ; left--) {
       const connection = await this.connect(peer, signal)
@@ -148,9 +167,9 @@ export class Dialler {
   }
 
   /**
-   * Resolves with whichever connection opens first: the peer may dial us while our own dial waits in vain. A dial begun while a cable was
-   * cut keeps waiting after the repair, and all who share it would take the peer for unreachable. Our dial is not
-   * cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
+   * Resolves with whichever connection opens first: the peer may dial us while our own dial waits in vain. A dial begun
+   * while a cable was cut keeps waiting after the repair, and all who share it would take the peer for unreachable. Our
+   * dial is not cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
    */
   async #firstConnectionTo (peer: PeerId): Promise<Connection> {
     const { events, isMember } = this.#init
@@ -158,7 +177,9 @@ export class Dialler {
     let isQueued = true
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
       // this node may have dialled the peer's address meanwhile
-      if ((isQueued || connection.direction === 'inbound') && connection.remotePeer.equals(peer)) first.resolve(connection)
+      if ((isQueued || connection.direction === 'inbound') && connection.remotePeer.equals(peer)) {
+        first.resolve(connection)
+      }
     }
     events.addEventListener('connection:open', onOpen)
     const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
@@ -178,10 +199,14 @@ export class Dialler {
     const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
     const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
     const host = this.#hosts.get(peer.toString())
-    // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host is not on, and stay silent
-    const isGone = (address: Multiaddr, err: unknown): boolean => hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
+    // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host
+    // is not on, and stay silent
+    const isGone = (address: Multiaddr, err: unknown): boolean =>
+      hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
     try {
-      return await this.#dial(peer, dial => addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone))
+      return await this.#dial(peer, dial =>
+        addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)
+      )
     } catch (err) {
       if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
       throw err
@@ -193,7 +218,9 @@ export class Dialler {
       return await work((where, signal) => this.#init.connectionManager.openConnection(where, { signal }))
     } catch (err) {
       const reason = refusalReason(err)
-      throw reason === undefined ? withoutOwnAnswers(err, this.#init.self) : new HandshakeRefusedError(who.toString(), reason, err)
+      throw reason === undefined
+        ? withoutOwnAnswers(err, this.#init.self)
+        : new HandshakeRefusedError(who.toString(), reason, err)
     }
   }
 
@@ -208,13 +235,19 @@ type Dial = (where: PeerId | Multiaddr, signal: AbortSignal) => Promise<Connecti
 const ADDRESS_PATIENCE = 1_000
 
 /**
- * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first address than the whole dial may take,
- * so one dead address would make two members give each other up. A live address may be slow, too, so one that timed out is tried again.
+ * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first
+ * address than the whole dial may take, so one dead address would make two members give each other up. A live address
+ * may be slow, too, so one that timed out is tried again.
  *
  * @param isGone - whether a failure at an address says that the peer is nowhere else either
  * @throws AggregateError when all addresses have failed
  */
-async function oneAfterTheOther (addresses: readonly Multiaddr[], dial: Dial, signal: AbortSignal, isGone: (address: Multiaddr, err: unknown) => boolean): Promise<Connection> {
+async function oneAfterTheOther (
+  addresses: readonly Multiaddr[],
+  dial: Dial,
+  signal: AbortSignal,
+  isGone: (address: Multiaddr, err: unknown) => boolean
+): Promise<Connection> {
   const failures: unknown[] = []
   let left = addresses
   for (let patience = ADDRESS_PATIENCE; left.length > 0; patience *= 2) {
@@ -240,13 +273,19 @@ const CLOSING = 'ConnectionClosedError'
 /** Names of errors that a stream would fail with on another connection as well. */
 const FINAL = new Set(['AbortError', 'TimeoutError', 'UnsupportedProtocolError'])
 
-async function openOn (connection: Connection, protocol: string | string[], timeout: number, signal: AbortSignal | undefined): Promise<Stream> {
+async function openOn (
+  connection: Connection,
+  protocol: string | string[],
+  timeout: number,
+  signal: AbortSignal | undefined
+): Promise<Stream> {
   const silence = AbortSignal.timeout(timeout)
   try {
     return await connection.newStream(protocol, { signal: either(silence, signal) })
   } catch (err) {
     // libp2p may throw the event that the stream was closed with
-    const reason = err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
+    const reason =
+      err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
     if (silence.aborted || reason.name === CLOSING) hangUp(connection, reason)
     throw reason
   }
@@ -256,9 +295,15 @@ function either (one: AbortSignal, other: AbortSignal | undefined): AbortSignal 
   return other === undefined ? one : firstOf(one, other)
 }
 
-/** Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not answer may take all the time that a dial has. */
+/**
+ * Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not
+ * answer may take all the time that a dial has.
+ */
 export class DialOrder {
-  /** How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most MAX_MEMBERS. */
+  /**
+   * How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most
+   * MAX_MEMBERS.
+   */
   readonly #late = new Map<string, number>()
   readonly #interfaces: typeof networkInterfaces
 
@@ -271,7 +316,10 @@ export class DialOrder {
   sort (addresses: readonly Multiaddr[]): Multiaddr[] {
     if (addresses.length < 2) return [...addresses]
     const own = networksOf(this.#interfaces)
-    return addresses.map(address => ({ address, rank: rank(address, own) })).sort((a, b) => a.rank - b.rank).map(({ address }) => address)
+    return addresses
+      .map(address => ({ address, rank: rank(address, own) }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ address }) => address)
   }
 
   /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
@@ -290,8 +338,9 @@ export class DialOrder {
 }
 
 /**
- * Lower ranks are dialled first. A firewall most likely lets members through on a network that they share: first the subnet of an interface, public or not, then
- * addresses routed in the same private network. Other private addresses may belong to a bridge inside the peer's host, and loopback leads to this host.
+ * Lower ranks are dialled first. A firewall most likely lets members through on a network that they share: first the
+ * subnet of an interface, public or not, then addresses routed in the same private network. Other private addresses may
+ * belong to a bridge inside the peer's host, and loopback leads to this host.
  */
 function rank (address: Multiaddr, { subnets, routed }: Networks): number {
   if (isLoopback(address)) return 4
@@ -303,7 +352,10 @@ function rank (address: Multiaddr, { subnets, routed }: Networks): number {
 /** The subnets of this host's interfaces, and the private networks that contain them. */
 interface Networks { readonly subnets: BlockList, readonly routed: BlockList }
 
-/** Prefix length of the private networks that clouds and VPNs route within. An interface shows only a part of such a network, often just its own address. */
+/**
+ * Prefix length of the private networks that clouds and VPNs route within. An interface shows only a part of such a
+ * network, often just its own address.
+ */
 function routedBits (address: string): number {
   if (address.startsWith('10.')) return 8
   return address.startsWith('100.') ? 10 : Infinity

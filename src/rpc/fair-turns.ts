@@ -13,8 +13,8 @@ import type { Stream } from '@libp2p/interface'
 export const FRAMES_PER_TURN = 256
 
 /**
- * The part of a frame that an answer from memory counts as: a sixteenth, and more for its bytes. If each counted whole, a
- * process whose own work makes rounds long would answer so few that its peers would give up on it.
+ * The part of a frame that an answer from memory counts as: a sixteenth, and more for its bytes. If each counted whole,
+ * a process whose own work makes rounds long would answer so few that its peers would give up on it.
  */
 export function framesForHit (bytes: number): number {
   return Math.min(1, 1 / 16 + bytes / 4_096)
@@ -63,8 +63,8 @@ export class FairTurns {
   }
 }
 
-// The reading end of a stream of requests: frames are worked on in their order, as far as the stream's turn goes. The rest waits, and
-// meanwhile the stream is not read.
+// The reading end of a stream of requests: frames are worked on in their order, as far as the stream's turn goes. The
+// rest waits, and meanwhile the stream is not read.
 
 /** Continues a frame that asks for much, until the turn is over. @returns whether work on the frame is left */
 export type Rest = () => boolean
@@ -76,7 +76,11 @@ export interface InletInit {
   arrivals?: Room | undefined
   /** Called when bytes arrive. */
   onMessage: () => void
-  /** Gets each frame without its length, as a view that is valid during the call. @returns the remaining work on the frame, if any @throws ProtocolViolationError */
+  /**
+   * Gets each frame without its length, as a view that is valid during the call.
+   * @returns the remaining work on the frame, if any
+   * @throws ProtocolViolationError
+   */
   onFrame: (frame: Buffer) => Rest | undefined
   /** Gets the id of each frame for which there is no room. */
   onLeftOut: (id: number) => void
@@ -101,7 +105,12 @@ export class Inlet {
   constructor (init: InletInit) {
     this.#init = init
     const { stream, turns, arrivals, onMessage, onFrame, onLeftOut, isBehind, onFailure } = init
-    this.#reader = new FrameReader(frame => { this.#rest = onFrame(frame) }, { arrivals, onLeftOut, isEnough: () => this.#rest !== undefined || turns.spend() })
+    this.#reader = new FrameReader(
+      frame => {
+        this.#rest = onFrame(frame)
+      },
+      { arrivals, onLeftOut, isEnough: () => this.#rest !== undefined || turns.spend() }
+    )
     this.#pressure = new BackPressure(stream, () => this.#isWaiting || isBehind(), onFailure)
     listenShortly(stream, event => {
       onMessage()
@@ -190,7 +199,8 @@ export class BackPressure {
   readOn (): void {
     if (!this.#isPaused || this.#isBehind()) return
     this.#isPaused = false
-    // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in between
+    // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in
+    // between
     this.#isResuming = true
     guarded(this.#onFailure, () => { this.#stream.resume() })
     this.#isResuming = false

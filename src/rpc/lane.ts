@@ -12,14 +12,16 @@ export class Lane {
   #bytes = 0
 
   /**
-   * This node refuses a request rather than leave it unread: behind it come the pings that tell a slow load from a dead peer. The reason is a text and no error, so that
-   * a peer that floods this node costs it little.
+   * This node refuses a request rather than leave it unread: behind it come the pings that tell a slow load from a dead
+   * peer. The reason is a text and no error, so that a peer that floods this node costs it little.
    *
    * @returns why there is no room for one more; undefined = there is
    */
   refusal (bytes: number): string | undefined {
     if (this.open >= MAX_SERVED_REQUESTS) return `${this.open} requests of one peer are being worked on`
-    if (this.open > 0 && this.#bytes + bytes > MAX_SERVED_BYTES) return `requests of ${this.#bytes} bytes of one peer are being worked on`
+    if (this.open > 0 && this.#bytes + bytes > MAX_SERVED_BYTES) {
+      return `requests of ${this.#bytes} bytes of one peer are being worked on`
+    }
     return undefined
   }
 

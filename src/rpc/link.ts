@@ -1,4 +1,5 @@
-// The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a failure.
+// The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a
+// failure.
 
 import { NotStartedError, TimeoutError } from '@libp2p/interface'
 import { within } from '../util/clock.js'
@@ -31,7 +32,11 @@ export interface LinkSettings {
 export interface LinkEvents {
   /** There is a new stream. */
   onOpen: () => void
-  /** No stream could be opened. @param since - {@link Clock.now} when the attempt began @param isRefused - the peer's host refused a connection, and no other member hears the peer */
+  /**
+   * No stream could be opened.
+   * @param since - {@link Clock.now} when the attempt began
+   * @param isRefused - the peer's host refused a connection, and no other member hears the peer
+   */
   onFailed: (since: number, isRefused: boolean) => void
   /** The peer's node runs, and takes no streams for requests. */
   onUnserved: (err: Error) => void
@@ -78,7 +83,10 @@ export class Link {
     this.#events = events
   }
 
-  /** {@link Clock.now} when the stream began to be opened: from then on the peer may have asked what it missed. Infinity = there is none. */
+  /**
+   * {@link Clock.now} when the stream began to be opened: from then on the peer may have asked what it missed. Infinity
+   * = there is none.
+   */
   get openSince (): number {
     return this.open === undefined ? Infinity : this.#openedAt
   }
@@ -100,7 +108,9 @@ export class Link {
     const state = this.#state
     if (state?.name === 'failed') throw state.error
     if (state?.name === 'opening') {
-      if (state.waiting >= MAX_PENDING_REQUESTS) throw new OverloadedError(`${state.waiting} requests wait for the stream to one peer`)
+      if (state.waiting >= MAX_PENDING_REQUESTS) {
+        throw new OverloadedError(`${state.waiting} requests wait for the stream to one peer`)
+      }
       state.waiting++
       return state.requester
     }
@@ -113,8 +123,9 @@ export class Link {
   }
 
   /**
-   * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the refusal may predate this call: 1. a process has died, and this node
-   * dials it; 2. it restarts, and loads a value; 3. the value is removed, and the process has to be told; 4. the refusal arrives.
+   * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the
+   * refusal may predate this call: 1. a process has died, and this node dials it; 2. it restarts, and loads a value; 3.
+   * the value is removed, and the process has to be told; 4. the refusal arrives.
    */
   async reach (): Promise<Requester> {
     try {
@@ -125,12 +136,18 @@ export class Link {
     }
   }
 
-  /** While this tries a peer that was given up, gets to it still fail at once: their callers are better served by another member than by waiting. */
+  /**
+   * While this tries a peer that was given up, gets to it still fail at once: their callers are better served by
+   * another member than by waiting.
+   */
   #reach (): Promise<Requester> {
     if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
     if (this.#mayOpenNone && this.#reaching === undefined) return Promise.reject(this.#endedTooMany())
-    const isWanted = (): boolean => this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
-    this.#reaching ??= this.#connect(isWanted).finally(() => { this.#reaching = undefined })
+    const isWanted = (): boolean =>
+      this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
+    this.#reaching ??= this.#connect(isWanted).finally(() => {
+      this.#reaching = undefined
+    })
     return this.#reaching
   }
 
@@ -152,12 +169,18 @@ export class Link {
     state.giveUp(reason)
   }
 
-  /** Ends the stream, also one that is being opened, and opens no other one for `timeout`, unless the peer is connected again. */
+  /**
+   * Ends the stream, also one that is being opened, and opens no other one for `timeout`, unless the peer is connected
+   * again.
+   */
   avoid (reason: Error): void {
     this.#shut(reason, false)
   }
 
-  /** The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until no lease is left that they could be about, or the peer is back. */
+  /**
+   * The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until no lease is left
+   * that they could be about, or the peer is back.
+   */
   ended (reason: Error): void {
     this.#shut(reason, true)
   }
@@ -166,7 +189,8 @@ export class Link {
     const { open } = this
     const state = this.#state
     const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason, hasEnded)
-    // set the state first: the requests rejected below must see it, and the closed stream must not count as the current one
+    // set the state first: the requests rejected below must see it, and the closed stream must not count as the current
+    // one
     this.#fail(error, hasEnded ? LEASE : this.#settings.timeout, hasEnded)
     open?.close(hasEnded ? error : reason)
     if (state?.name === 'opening') state.giveUp(error)
@@ -197,14 +221,18 @@ export class Link {
     const since = this.#settings.clock.now()
     const connections = this.#connections
     let way = await this.#openStream(isWanted)
-    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer connects; 4. the relay is found
+    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer
+    //    connects; 4. the relay is found
     if (way.via !== undefined && connections !== this.#connections && isWanted()) {
       way.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
       way = await this.#openStream(isWanted)
     }
     const { stream, via } = way
     if (!isWanted()) {
-      const err = this.#state?.name === 'failed' ? this.#state.error : new ConnectionLostError(this.#settings.isStarted ? 'the peer was given up' : 'this node was stopped')
+      const err =
+        this.#state?.name === 'failed'
+          ? this.#state.error
+          : new ConnectionLostError(this.#settings.isStarted ? 'the peer was given up' : 'this node was stopped')
       stream.abort(err)
       throw err
     }
@@ -259,7 +287,8 @@ export class Link {
         const isCurrent = this.open === requester
         if (isCurrent) this.open = this.via = undefined
         this.#events.onEnd(err, requester.contactAt)
-        // a peer that was silent for so long will not answer on another stream either, unless it was the member in the middle that was silent
+        // a peer that was silent for so long will not answer on another stream either, unless it was the member in the
+        // middle that was silent
         if (isCurrent && via === undefined && err.name === 'TimeoutError') this.#events.onSilence(err)
       }
     })
@@ -267,7 +296,10 @@ export class Link {
   }
 }
 
-/** An overall deadline for opening a stream. Each step has its own timeout, but callers must not depend on libp2p keeping to those. */
+/**
+ * An overall deadline for opening a stream. Each step has its own timeout, but callers must not depend on libp2p
+ * keeping to those.
+ */
 async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise<Way> {
   let isLate = false
   try {
@@ -276,6 +308,15 @@ async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise
       throw new TimeoutError(`no stream within ${ms} ms`)
     })
   } finally {
-    if (isLate) opening.then(({ stream }) => { stream.abort(new TimeoutError('it was opened too late')) }, () => { /* the caller already has its TimeoutError */ })
+    if (isLate) {
+      opening.then(
+        ({ stream }) => {
+          stream.abort(new TimeoutError('it was opened too late'))
+        },
+        () => {
+        /* the caller already has its TimeoutError */
+        }
+      )
+    }
   }
 }

@@ -2,7 +2,13 @@
 //
 // News travel by gossipsub: one topic per cluster, each message one member record.
 
-import { MAX_RECORD_BYTES, PROTOCOL_VERSION, CONNECT_TIMEOUT, MAX_MEMBERS, MAX_TABLE_STREAMS } from '../util/constants.js'
+import {
+  MAX_RECORD_BYTES,
+  PROTOCOL_VERSION,
+  CONNECT_TIMEOUT,
+  MAX_MEMBERS,
+  MAX_TABLE_STREAMS
+} from '../util/constants.js'
 import { parseRecord } from '../cluster/membership/member-record.js'
 import { isPeerIdText } from './addresses.js'
 import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
@@ -69,11 +75,16 @@ export function newsTopicOf (cluster: string): string {
 /** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */
 export function encodeRecord (record: MemberRecord): Uint8Array {
   const bytes = Buffer.from(JSON.stringify(record))
-  return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined ? Buffer.from(JSON.stringify({ ...record, groups: undefined })) : bytes
+  return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined
+    ? Buffer.from(JSON.stringify({ ...record, groups: undefined }))
+    : bytes
 }
 
 const UTF8 = new TextDecoder()
-/** Re-encoding makes a record at most this many times longer: an invalid UTF-8 byte becomes three, and `1e15` sixteen digits. */
+/**
+ * Re-encoding makes a record at most this many times longer: an invalid UTF-8 byte becomes three, and `1e15` sixteen
+ * digits.
+ */
 const MOST_GROWTH = 4
 
 /** @returns undefined for bytes that are no member record */
@@ -83,7 +94,9 @@ export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
     const record = parseRecord(JSON.parse(UTF8.decode(bytes)))
     if (record === undefined || !isPeerIdText(record.id)) return undefined
     // this node passes the record on, and re-encoded it may exceed the limit
-    return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES ? undefined : record
+    return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES
+      ? undefined
+      : record
   } catch {
     return undefined
   }
@@ -100,7 +113,9 @@ export interface TableExchangeInit {
   registrar: Registrar
   /** What this node sends, its own record first. */
   records: () => readonly MemberRecord[]
-  /** Awaited before this node sends its table: what it says of itself may depend on whom it meets first. Never rejects. */
+  /**
+   * Awaited before this node sends its table: what it says of itself may depend on whom it meets first. Never rejects.
+   */
   beforeTelling: (peer: PeerId) => Promise<void>
   /** Takes in what a peer sent, its own record first. */
   onRecords: (peer: PeerId, records: MemberRecord[]) => void
@@ -120,7 +135,10 @@ export class TableExchange {
   }
 
   async start (): Promise<void> {
-    await this.#init.registrar.handle(this.#init.protocol, this.#onStream, { maxInboundStreams: MAX_TABLE_STREAMS, maxOutboundStreams: 32 })
+    await this.#init.registrar.handle(this.#init.protocol, this.#onStream, {
+      maxInboundStreams: MAX_TABLE_STREAMS,
+      maxOutboundStreams: 32
+    })
   }
 
   async stop (): Promise<void> {
@@ -182,7 +200,11 @@ export class TableExchange {
     } catch (err) {
       network.peer(peer).logViolation(err)
       // a stream that was closed ends its source with an event, not an error
-      log('table exchange with %p failed - %e', peer, err instanceof Error ? err : new ConnectionLostError('the peer closed the stream'))
+      log(
+        'table exchange with %p failed - %e',
+        peer,
+        err instanceof Error ? err : new ConnectionLostError('the peer closed the stream')
+      )
     }
   }
 }
@@ -195,12 +217,20 @@ async function readRecords (source: AsyncGenerator<Uint8ArrayList>, peer: PeerId
   const records: MemberRecord[] = []
   for await (const bytes of source) {
     const record = decodeRecord(bytes.subarray())
-    if (record === undefined) throw new ProtocolViolationError(`record ${records.length} of the table is no member record`)
-    if (records.push(record) > MAX_MEMBERS) throw new ProtocolViolationError(`a table of more than ${MAX_MEMBERS} members`)
+    if (record === undefined) {
+      throw new ProtocolViolationError(`record ${records.length} of the table is no member record`)
+    }
+    if (records.push(record) > MAX_MEMBERS) {
+      throw new ProtocolViolationError(`a table of more than ${MAX_MEMBERS} members`)
+    }
   }
   const [first] = records
   // no violation: the peer may have died before it sent anything
   if (first === undefined) throw new ConnectionLostError('the peer closed the stream before its table had come')
-  if (first.id !== peer.toString()) throw new ProtocolViolationError(`expected a table that begins with the record of ${peer.toString()}, got that of ${first.id}`)
+  if (first.id !== peer.toString()) {
+    throw new ProtocolViolationError(
+      `expected a table that begins with the record of ${peer.toString()}, got that of ${first.id}`
+    )
+  }
   return records
 }

@@ -1,4 +1,5 @@
-// The other processes that this node deals with: one Peer object each, kept for as long as anything known about it matters.
+// The other processes that this node deals with: one Peer object each, kept for as long as anything known about it
+// matters.
 
 import { AbortError } from '@libp2p/interface'
 import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_MEMBERS, MAX_PEER_STREAMS } from '../util/constants.js'
@@ -33,8 +34,15 @@ import type { Requester, OrFailure } from './requester.js'
 import type { PeerId, StreamHandler, Stream } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface NetworkInit extends Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>, Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>, Pick<ReachInit, 'others' | 'random' | 'onApart'> {
-  /** Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See rpc/wire/frames.ts. */
+export interface NetworkInit
+  extends
+  Omit<LinkSettings, 'rooms' | 'isStarted' | 'ways'>,
+  Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent'>,
+  Pick<ReachInit, 'others' | 'random' | 'onApart'> {
+  /**
+   * Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See
+   * rpc/wire/frames.ts.
+   */
   protocols: string[]
   /** The protocol by which members relay streams for each other. @default no relaying */
   relayProtocol?: string | undefined
@@ -69,7 +77,15 @@ export class Network implements Others {
     const isStarted = (): boolean => this.#isStarted
     this.#settings = {
       ...init,
-      ways: new Ways({ protocols, dialler, reach: this.reach, relay: this.#relay, peerId: id => this.peer(id).peerId, clock, log }),
+      ways: new Ways({
+        protocols,
+        dialler,
+        reach: this.reach,
+        relay: this.#relay,
+        peerId: id => this.peer(id).peerId,
+        clock,
+        log
+      }),
       rooms: new Rooms(),
       turns: this.#turns,
       onConnected: id => { this.reach.forget(id) },
@@ -85,7 +101,10 @@ export class Network implements Others {
   async start (): Promise<void> {
     this.#isStarted = true
     const { protocols, registrar } = this.#init
-    await Promise.all([...protocols.map(protocol => registrar.handle(protocol, this.#onStream, STREAM_LIMITS)), this.#relay?.start()])
+    await Promise.all([
+      ...protocols.map(protocol => registrar.handle(protocol, this.#onStream, STREAM_LIMITS)),
+      this.#relay?.start()
+    ])
   }
 
   /** Rejects all pending requests. */
@@ -98,7 +117,10 @@ export class Network implements Others {
     await Promise.all([...protocols.map(protocol => registrar.unhandle(protocol)), this.#relay?.stop()])
   }
 
-  /** Returns the process with this id: the same object for as long as this node remembers it. @throws InvalidParametersError for an invalid peer id */
+  /**
+   * Returns the process with this id: the same object for as long as this node remembers it.
+   * @throws InvalidParametersError for an invalid peer id
+   */
   peer (who: string | PeerId): Peer {
     const id = who.toString()
     return this.#peers.get(id) ?? this.#add(id, who)
@@ -110,9 +132,10 @@ export class Network implements Others {
   }
 
   /**
-   * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A peer that this node has given up for a while
-   * is pinged all the same: 1. several members cut it off, for a removal that it did not confirm; 2. it is well, and connected; 3. if none of them asked it,
-   * all would take it for silent, and the first word of its death would be believed.
+   * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A
+   * peer that this node has given up for a while is pinged all the same: 1. several members cut it off, for a removal
+   * that it did not confirm; 2. it is well, and connected; 3. if none of them asked it, all would take it for silent,
+   * and the first word of its death would be believed.
    */
   ping (id: string, timeout: number): Promise<boolean> {
     return this.peer(id).call(PING, undefined, { timeout, evenIfGivenUp: true }).then(() => true, () => false)
@@ -123,7 +146,10 @@ export class Network implements Others {
     return this.peer(via).call(PROBE, id, { timeout }).catch(() => 'unheard')
   }
 
-  /** Whether this node hears a member directly, not through others. Another member asks this when it does not hear that member. */
+  /**
+   * Whether this node hears a member directly, not through others. Another member asks this when it does not hear that
+   * member.
+   */
   async hears (id: string, timeout: number): Promise<Probed> {
     const { dialler, clock } = this.#init
     const { peerId } = this.peer(id)
@@ -202,8 +228,8 @@ export class Network implements Others {
   }
 
   /**
-   * Forgets peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when one
-   * of them comes back, this node has to know for how long it may have missed removals.
+   * Forgets peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when
+   * one of them comes back, this node has to know for how long it may have missed removals.
    */
   #forget (): void {
     // this call drops silent peers from #inTouch; otherwise only a removal does, and there may never be one
@@ -233,7 +259,10 @@ const CLOSING_TIME = 200
 export interface PeerSettings extends LinkSettings {
   dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect' | 'isCrowded'>
   answers: Answerers
-  /** A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is aborted. */
+  /**
+   * A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is
+   * aborted.
+   */
   onPeer: (id: string) => Promise<void>
   /** Divides this node's time among the requests of all peers. */
   turns: FairTurns
@@ -259,7 +288,10 @@ export class Peer implements Other {
   #touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
   #heardAt = -Infinity
-  /** When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on being told of removals. */
+  /**
+   * When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on
+   * being told of removals.
+   */
   #countedAt = -Infinity
   /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
   #triedAt = -Infinity
@@ -303,21 +335,38 @@ export class Peer implements Other {
   }
 
   /** Like {@link ask}, but returns a promise. See {@link Other.fetch}. */
-  fetch (group: string, key: string, ask: Ask, { timeout, caller, waits = timeout === undefined ? undefined : 'briefly' }: FetchOptions = {}): Promise<Value | undefined> {
+  fetch (
+    group: string,
+    key: string,
+    ask: Ask,
+    { timeout, caller, waits = timeout === undefined ? undefined : 'briefly' }: FetchOptions = {}
+  ): Promise<Value | undefined> {
     const cancellation = new Cancellation()
     caller?.whenAborted(reason => { cancellation.abort(reason) })
     const answer = new Promise<Value | undefined>((resolve, reject) => {
-      this.ask(group, key, ask, { answered: resolve, failed: reject, whenAborted: callback => { cancellation.whenAborted(callback) }, waits })
+      this.ask(group, key, ask, {
+        answered: resolve,
+        failed: reject,
+        whenAborted: callback => {
+          cancellation.whenAborted(callback)
+        },
+        waits
+      })
     })
     return this.#within(timeout, answer, cancellation)
   }
 
   /**
-   * Sends any request but a get. A request whose stream was lost is sent once more (see ValueRequest.reject in requester.ts); every kind may be repeated.
+   * Sends any request but a get. A request whose stream was lost is sent once more (see ValueRequest.reject in
+   * requester.ts); every kind may be repeated.
    *
    * @throws the peer's error, or the reason why the peer could not be asked
    */
-  call<Q, A> (message: Message<Q, A>, question: Q, { timeout, evenIfGivenUp = message.reachesGivenUp }: CallOptions = {}): Promise<A> {
+  call<Q, A>(
+    message: Message<Q, A>,
+    question: Q,
+    { timeout, evenIfGivenUp = message.reachesGivenUp }: CallOptions = {}
+  ): Promise<A> {
     const requester = async (): Promise<Requester> => {
       if (message.mayBeLarge?.(question) === true) this.#checkLarge()
       return evenIfGivenUp === true ? this.#link.reach() : this.#link.requester()
@@ -332,21 +381,38 @@ export class Peer implements Other {
         if (!this.#settings.isStarted || !(err instanceof ConnectionLostError)) throw err
         return read(await (await requester()).call(message, question))
       } catch (failure) {
-        // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need not pause and ask again
-        if (this.#leaving !== undefined) await within(this.#settings.clock, CLOSING_TIME, this.#leaving.promise, () => {})
+        // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need
+        // not pause and ask again
+        if (this.#leaving !== undefined) {
+          await within(this.#settings.clock, CLOSING_TIME, this.#leaving.promise, () => {})
+        }
         throw failure
       }
     }
     const { open } = this.#link
-    const answer = open === undefined || this.#largeAgainAt > 0 ? requester().then(requester => requester.call(message, question)) : open.call(message, question)
+    const answer =
+      open === undefined || this.#largeAgainAt > 0
+        ? requester().then(requester => requester.call(message, question))
+        : open.call(message, question)
     return this.#within(timeout, answer.then(read, onceMore))
   }
 
-  /** Asks the peer whether it hears another member. A request on an open stream is not repeated on a new one: the peer may have died with that member. 'unheard' = the peer does not answer. */
+  /**
+   * Asks the peer whether it hears another member. A request on an open stream is not repeated on a new one: the peer
+   * may have died with that member. 'unheard' = the peer does not answer.
+   */
   async probe (member: string, timeout: number): Promise<Probed | 'unheard'> {
     const { open } = this.#link
     const asking = open === undefined ? this.call(PROBE, member) : open.call(PROBE, member)
-    return within(this.#settings.clock, timeout, asking.then(answer => answer instanceof RemoteFailure ? 'unheard' : answer, () => 'unheard' as const), () => 'unheard' as const)
+    return within(
+      this.#settings.clock,
+      timeout,
+      asking.then(
+        answer => (answer instanceof RemoteFailure ? 'unheard' : answer),
+        () => 'unheard' as const
+      ),
+      () => 'unheard' as const
+    )
   }
 
   /** See {@link Other.touch}. */
@@ -387,10 +453,19 @@ export class Peer implements Other {
       request.reject(err as Error)
       return
     }
-    this.#link.requester().then(requester => { requester.ask(request) }, (err: unknown) => { request.reject(err as Error) })
+    this.#link.requester().then(
+      requester => {
+        requester.ask(request)
+      },
+      (err: unknown) => {
+        request.reject(err as Error)
+      }
+    )
   }
 
-  /** For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it. */
+  /**
+   * For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it.
+   */
   avoidLarge (ms: number): void {
     this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#settings.clock.now() + ms)
   }
@@ -418,7 +493,9 @@ export class Peer implements Other {
     return this.#link.open?.maxTags ?? FEW_TAGS
   }
 
-  /** The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values. */
+  /**
+   * The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values.
+   */
   get lease (): Lease | undefined {
     const lease = this.#link.open?.provenLease
     return lease?.isRunning(this.#settings.clock.now()) === true ? lease : undefined
@@ -426,8 +503,8 @@ export class Peer implements Other {
 
   /**
    * The time up to which this node has certainly received all that the peer announced; undefined = never, or too
-   * long ago to know. Answers to our own requests count only while the peer has a stream to us, because when that opens we
-   * ask what we have missed. Otherwise: 1. we were apart, and missed a removal;
+   * long ago to know. Answers to our own requests count only while the peer has a stream to us, because when that opens
+   * we ask what we have missed. Otherwise: 1. we were apart, and missed a removal;
    * 2. a ping of ours is answered; 3. the peer opens its stream. What we have missed is from before 2.
    */
   get lastContact (): number | undefined {
@@ -464,7 +541,10 @@ export class Peer implements Other {
     return Math.min(this.#link.openSince, oldest?.openedAt ?? Infinity)
   }
 
-  /** {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has just caught up. May be in the past. */
+  /**
+   * {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has
+   * just caught up. May be in the past.
+   */
   get toldUntil (): number {
     let at = this.#countedAt
     for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
@@ -498,45 +578,60 @@ export class Peer implements Other {
     this.#link.goStraight()
   }
 
-  /** The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening is on a new connection. */
+  /**
+   * The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening
+   * is on a new connection.
+   */
   disconnected (reason: Error): void {
     this.wasMet = true
     if (this.#leaving !== undefined) this.ended(reason)
     else if (this.#link.via === undefined) this.#link.open?.close(reason)
   }
 
-  /** Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes its connections, or takes no streams any more. */
+  /**
+   * Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes
+   * its connections, or takes no streams any more.
+   */
   setLeaving (isLeaving: boolean): void {
     this.#leaving = isLeaving ? Promise.withResolvers() : undefined
   }
 
   /**
-   * The peer has stopped for certain, and its copies are gone with it. So its lease ends now. Otherwise each removal of the next seconds would dial
-   * it, and ask all members about it; and where its address has vanished, as that of a container does, each removal would wait for the end of the lease.
+   * The peer has stopped for certain, and its copies are gone with it. So its lease ends now. Otherwise each removal of
+   * the next seconds would dial it, and ask all members about it; and where its address has vanished, as that of a
+   * container does, each removal would wait for the end of the lease.
    */
   ended (reason: Error): void {
     const leaving = this.#leaving
     leaving?.resolve()
     // a process that stops may connect once more. Whoever comes later under its id has not said goodbye
-    if (leaving !== undefined) this.#settings.clock.setTimeout(() => { if (this.#leaving === leaving) this.#leaving = undefined }, CLOSING_TIME)
+    if (leaving !== undefined) {
+      this.#settings.clock.setTimeout(() => {
+        if (this.#leaving === leaving) this.#leaving = undefined
+      }, CLOSING_TIME)
+    }
     this.#link.ended(reason)
     this.#endOwn(reason)
     this.#countedAt = -Infinity
     this.#tried(this.#settings.clock.now(), true)
   }
 
-  /** Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals. */
+  /**
+   * Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals.
+   */
   endStreams (reason: Error): void {
     this.#link.end(reason)
     this.#endOwn(reason)
   }
 
   /**
-   * Ends all contact at once: nothing is answered any more, and for a while nothing asked, unless the peer opens a stream. The connection
-   * stays: a peer that is only slow would have to make a new one, which costs both sides more than the work that it was slow at.
+   * Ends all contact at once: nothing is answered any more, and for a while nothing asked, unless the peer opens a
+   * stream. The connection stays: a peer that is only slow would have to make a new one, which costs both sides more
+   * than the work that it was slow at.
    *
-   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be told to a member that is cut off; 2. that member is back, and
-   * both open streams; 3. the removal of 1. times out. If the new streams ended as well, a steady flow of removals would keep a merely busy member apart for ever
+   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be told to a member
+   * that is cut off; 2. that member is back, and both open streams; 3. the removal of 1. times out. If the new streams
+   * ended as well, a steady flow of removals would keep a merely busy member apart for ever
    */
   avoid (reason: Error, since = Infinity): void {
     if (this.openSince > since) return
@@ -598,7 +693,10 @@ export class Peer implements Other {
     oldest?.close(new ConnectionLostError(`more than ${MAX_PEER_STREAMS} streams for requests`))
   }
 
-  /** Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it, and counts on being told of removals. */
+  /**
+   * Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it,
+   * and counts on being told of removals.
+   */
   #ended (responder: Responder, reason: Error): void {
     this.logViolation(reason)
     const { activeAt, caughtUpAt } = responder
@@ -614,7 +712,10 @@ export class Peer implements Other {
 
   // ---- forgetting the peer ----
 
-  /** {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still matters, such as a stream or a lease. */
+  /**
+   * {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still
+   * matters, such as a stream or a lease.
+   */
   get silentSince (): number | undefined {
     if (!this.#link.isIdle || this.#responders.size > 0 || this.toldUntil > this.#settings.clock.now()) return undefined
     return this.#heardAt

@@ -39,7 +39,9 @@ export class Outbox {
     stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
   }
 
-  /** Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame. */
+  /**
+   * Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame.
+   */
   get waiting (): number {
     return this.frames.byteLength + this.#stream.writeBufferLength
   }
@@ -51,7 +53,10 @@ export class Outbox {
     else this.#schedule(rightAfter)
   }
 
-  /** Like {@link flushSoon}, for a frame written when a promise has settled. One load of many keys settles many promises, and their answers leave in one send. */
+  /**
+   * Like {@link flushSoon}, for a frame written when a promise has settled. One load of many keys settles many
+   * promises, and their answers leave in one send.
+   */
   flushSettled (): void {
     if (!this.#isBlocked) this.#schedule(afterPromises)
   }

@@ -1,5 +1,5 @@
-// The interface to other processes. Groups and removals talk to peers only through it, and know nothing of streams. network.ts has the
-// real implementation; a test's stand-in is a few lines.
+// The interface to other processes. Groups and removals talk to peers only through it, and know nothing of streams.
+// network.ts has the real implementation; a test's stand-in is a few lines.
 
 import { PeerUnreachableError } from '../api/errors.js'
 import type { Lease } from '../store/lease.js'
@@ -16,7 +16,9 @@ export interface Others {
   peer (id: string): Other
   /** The peers that this node has a stream to. */
   asked (): Other[]
-  /** The peers that count on being told of removals, by id, each with the latest {@link Clock.now} until which it does. */
+  /**
+   * The peers that count on being told of removals, by id, each with the latest {@link Clock.now} until which it does.
+   */
   holders (): ReadonlyMap<string, number>
   /** How many rounds of the event loop it takes until each stream with waiting requests has had a turn. */
   readonly waiting: number
@@ -28,7 +30,9 @@ export interface Others {
 export interface Other {
   readonly id: string
   readonly peerId: PeerId
-  /** The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values. */
+  /**
+   * The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values.
+   */
   readonly lease: Lease | undefined
   /** When this node last heard the peer; undefined = never, or too long ago to know. */
   readonly lastContact: number | undefined
@@ -39,17 +43,23 @@ export interface Other {
   /** Asks for a value without creating a promise. `receiver` may be called before this returns. */
   ask (group: string, key: string, ask: Ask, receiver: Receiver): void
   /**
-   * Like {@link ask}, but returns a promise. The value's bytes may be a view of a larger buffer; undefined = a moved value was asked for, and the peer has none.
+   * Like {@link ask}, but returns a promise. The value's bytes may be a view of a larger buffer; undefined = a moved
+   * value was asked for, and the peer has none.
    *
-   * Rejects with LoadError, CodecError or ValueTooLargeError when the peer could not produce it, OverloadedError when too much waits, else with the reason why it
-   * could not be asked.
+   * Rejects with LoadError, CodecError or ValueTooLargeError when the peer could not produce it, OverloadedError when
+   * too much waits, else with the reason why it could not be asked.
    */
   fetch (group: string, key: string, ask: Ask, options?: FetchOptions): Promise<Value | undefined>
   /** Sends any request but a get. Rejects with the peer's error, or the reason why the peer could not be asked. */
-  call<Question, Answer> (message: Message<Question, Answer>, question: Question, options?: CallOptions): Promise<Answer>
+  call<Question, Answer>(
+    message: Message<Question, Answer>,
+    question: Question,
+    options?: CallOptions
+  ): Promise<Answer>
   /**
-   * Returns the lease for a value that was loaded in the peer's place: the one that contact with the peer gives. 'dead' = the peer is certainly dead. 'lost' = it can neither
-   * be reached nor is it dead for certain, so it might remove the value without our knowing.
+   * Returns the lease for a value that was loaded in the peer's place: the one that contact with the peer gives. 'dead'
+   * = the peer is certainly dead. 'lost' = it can neither be reached nor is it dead for certain, so it might remove the
+   * value without our knowing.
    */
   touch (): Promise<Lease | 'dead' | 'lost'>
   /** A call of {@link touch} waits for the peer's answer. */
@@ -57,15 +67,20 @@ export interface Other {
   /** Notes that the peer is said to be well: it may be asked again, whatever failed before. */
   reached (): void
   /**
-   * Ends all contact: nothing is answered any more, so no lease is renewed. Does nothing if all streams are newer than `since`, a {@link Clock.now}: such streams began
-   * by catching up on what was missed until then.
+   * Ends all contact: nothing is answered any more, so no lease is renewed. Does nothing if all streams are newer than
+   * `since`, a {@link Clock.now}: such streams began by catching up on what was missed until then.
    */
   avoid (reason: Error, since?: number): void
-  /** Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals. */
+  /**
+   * Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals.
+   */
   endStreams (reason: Error): void
 }
 
-/** The caller that waits for a value. When it aborts, the peer is told that nobody waits any more. Either `answered` or `failed` is called, and must not throw. */
+/**
+ * The caller that waits for a value. When it aborts, the peer is told that nobody waits any more. Either `answered` or
+ * `failed` is called, and must not throw.
+ */
 export interface Receiver extends Abortable {
   /** @param value - its bytes are a view of a larger buffer; undefined = a miss */
   answered (value: Value | undefined): void
@@ -74,7 +89,11 @@ export interface Receiver extends Abortable {
   readonly isOneOfMany?: boolean
   /** Only this peer can supply the value: ask even if the network loses large packets. A small value still arrives. */
   readonly isOnlyThere?: boolean
-  /** How long the peer may be silent before the get goes elsewhere; see {@link Silence}. 'briefly' if the get has already waited for another member in vain. @default until the peer is given up */
+  /**
+   * How long the peer may be silent before the get goes elsewhere; see {@link Silence}. 'briefly' if the get has
+   * already waited for another member in vain.
+   * @default until the peer is given up
+   */
   readonly waits?: 'briefly' | 'long' | undefined
 }
 

@@ -1,5 +1,6 @@
-// Streams to members that this node cannot reach, through one that reaches both. At either end such a stream is like any other stream for requests: contact, leases and
-// removals are between the two ends, and to them the member in the middle is a part of the network.
+// Streams to members that this node cannot reach, through one that reaches both. At either end such a stream is like
+// any other stream for requests: contact, leases and removals are between the two ends, and to them the member in the
+// middle is a part of the network.
 //
 //   asker ── to ──► middle ── from ──► member: "", and takes the stream      middle: "" ──► asker      from now on the middle forwards all bytes
 
@@ -27,7 +28,10 @@ export interface RelayInit {
 
 /** Milliseconds allowed for each step of opening a relayed stream. The members are already connected. */
 const OPENED_WITHIN = 2_000
-/** Limit for the relayed streams of one peer, as an end or as the middle. Each pair of members that cannot reach each other needs one per direction. */
+/**
+ * Limit for the relayed streams of one peer, as an end or as the middle. Each pair of members that cannot reach each
+ * other needs one per direction.
+ */
 const MAX_STREAMS = 1_000
 const FIRST_WORDS = ['to', 'from'] as const
 
@@ -40,14 +44,20 @@ export class Relay {
 
   async start (): Promise<void> {
     const { registrar, protocol } = this.#init
-    await registrar.handle(protocol, this.#onStream, { maxInboundStreams: MAX_STREAMS, maxOutboundStreams: MAX_STREAMS })
+    await registrar.handle(protocol, this.#onStream, {
+      maxInboundStreams: MAX_STREAMS,
+      maxOutboundStreams: MAX_STREAMS
+    })
   }
 
   async stop (): Promise<void> {
     await this.#init.registrar.unhandle(this.#init.protocol)
   }
 
-  /** Opens a stream for requests to `peer` through the member `via`. Rejects when `via` does not reach the peer, or cannot relay. */
+  /**
+   * Opens a stream for requests to `peer` through the member `via`. Rejects when `via` does not reach the peer, or
+   * cannot relay.
+   */
   open (via: PeerId, peer: string): Promise<Stream> {
     return this.#open(via, `to ${peer}`)
   }
@@ -58,7 +68,9 @@ export class Relay {
     try {
       const answer = readText(stream)
       sendText(stream, request)
-      const refusal = await within(clock, OPENED_WITHIN, answer, () => { throw new ConnectionLostError(`no answer within ${OPENED_WITHIN} ms`) })
+      const refusal = await within(clock, OPENED_WITHIN, answer, () => {
+        throw new ConnectionLostError(`no answer within ${OPENED_WITHIN} ms`)
+      })
       if (refusal !== '') throw new PeerUnreachableError(at.toString(), refusal)
       return stream
     } catch (err) {
@@ -70,10 +82,14 @@ export class Relay {
   readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
     const { clock, log } = this.#init
     try {
-      const request = await within(clock, OPENED_WITHIN, readText(stream), () => { throw new ConnectionLostError('it did not say whom the stream is for') })
+      const request = await within(clock, OPENED_WITHIN, readText(stream), () => {
+        throw new ConnectionLostError('it did not say whom the stream is for')
+      })
       const [word, id = ''] = request.split(' ')
       const peer = parsePeerId(id)
-      if (peer === undefined || !FIRST_WORDS.some(known => known === word)) throw new ProtocolViolationError('a stream that is for nobody')
+      if (peer === undefined || !FIRST_WORDS.some(known => known === word)) {
+        throw new ProtocolViolationError('a stream that is for nobody')
+      }
       if (word === 'to') await this.#leadOn(stream, remotePeer, peer)
       else this.#take(stream, peer, remotePeer)
     } catch (err) {
@@ -130,10 +146,15 @@ function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
       pressure.readOn()
     })
   })
-  for (const event of ['remoteCloseWrite', 'close'] as const) from.addEventListener(event, () => { end(new ConnectionLostError('the other end has closed the stream')) })
+  for (const event of ['remoteCloseWrite', 'close'] as const) {
+    from.addEventListener(event, () => {
+      end(new ConnectionLostError('the other end has closed the stream'))
+    })
+  }
 }
 
-// Before a stream is relayed, each side says one short text and waits for the answer: its length in a byte, then its bytes.
+// Before a stream is relayed, each side says one short text and waits for the answer: its length in a byte, then its
+// bytes.
 
 const MAX_TEXT_BYTES = 255
 
@@ -154,7 +175,11 @@ function readText (stream: Stream): Promise<string> {
     else resolve(bytes.toString('utf8', 1))
   }
   stream.addEventListener('message', onMessage)
-  for (const event of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(event, () => { reject(new ConnectionLostError('the stream was closed')) })
+  for (const event of ['remoteCloseWrite', 'close'] as const) {
+    stream.addEventListener(event, () => {
+      reject(new ConnectionLostError('the stream was closed'))
+    })
+  }
   // the stream may be lost before anybody awaits this promise
   promise.catch(() => {})
   return promise

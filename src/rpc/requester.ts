@@ -39,8 +39,9 @@ export interface RequesterInit {
 }
 
 /**
- * Once half the usual number of open requests is written, they are sent without waiting for the end of the tick. So the peer works on
- * one half while this process works on the other, instead of taking turns. 16 to 256 loops with one request open each get twice the throughput this way. A half smaller than this is not worth a write of its own.
+ * Once half the usual number of open requests is written, they are sent without waiting for the end of the tick. So the
+ * peer works on one half while this process works on the other, instead of taking turns. 16 to 256 loops with one
+ * request open each get twice the throughput this way. A half smaller than this is not worth a write of its own.
  */
 const MIN_HALF = 8
 /** Milliseconds without any request but pings, after which a stream is idle. */
@@ -97,8 +98,15 @@ export class Requester {
       }
       this.#silence = new Silence({ clock, watch: this.#watch, open, ping, onSilence: onSilent })
     }
-    const onLeftOut = (id: number): void => { this.#onFrame(failedFrame(id, leftOut())) }
-    const reader = this.#reader = new FrameReader(frame => { this.#onFrame(frame) }, { arrivals: rooms?.incoming, onLeftOut })
+    const onLeftOut = (id: number): void => {
+      this.#onFrame(failedFrame(id, leftOut()))
+    }
+    const reader = (this.#reader = new FrameReader(
+      frame => {
+        this.#onFrame(frame)
+      },
+      { arrivals: rooms?.incoming, onLeftOut }
+    ))
     listenShortly(stream, event => {
       try {
         this.#onMessage()
@@ -139,7 +147,10 @@ export class Requester {
     return this.#contact.provenAt
   }
 
-  /** Asks for a value. When the receiver aborts, the request fails with that reason, and the peer is told that nobody waits. */
+  /**
+   * Asks for a value. When the receiver aborts, the request fails with that reason, and the peer is told that nobody
+   * waits.
+   */
   ask (request: ValueRequest): void {
     if (this.#isInVain(request)) {
       request.reject(silent(request.peer.toString()))
@@ -173,7 +184,10 @@ export class Requester {
     const instead = message.withinTags?.(question, this.maxTags)
     const call = new Call(instead === undefined ? message : { ...message, ...instead }, question)
     if (message.type === PING.type) this.#lastPing = call
-    this.#send(call, message.isUrgent === true ? undefined : message.lane === 'requests' ? MAX_PENDING_REQUESTS : Infinity)
+    this.#send(
+      call,
+      message.isUrgent === true ? undefined : message.lane === 'requests' ? MAX_PENDING_REQUESTS : Infinity
+    )
     return call.answer
   }
 
@@ -456,12 +470,14 @@ function gotValue (frame: Buffer, lease: Lease): Value | undefined {
 }
 
 function expectType (frame: Buffer, expected: number): void {
-  if (typeOf(frame) !== expected) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where an answer of type ${expected} belongs`)
+  if (typeOf(frame) !== expected) {
+    throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where an answer of type ${expected} belongs`)
+  }
 }
 
 // Stores objects under increasing ids, in an array that is reused. Not a Map, for the reason given in
-// store/slots.ts: with some hundred requests under way, a Map of them kept 800 bytes for each get until the next full collection,
-// and a quarter of the time went into copying them.
+// store/slots.ts: with some hundred requests under way, a Map of them kept 800 bytes for each get until the next full
+// collection, and a quarter of the time went into copying them.
 
 const FIRST_SIZE = 64
 

@@ -30,7 +30,10 @@ export interface ResponderInit {
   lanes: Lanes
   answers: Answerers
   clock: Clock
-  /** GETs wait until this resolves; other requests do not, but see {@link Message.early}. When it rejects the stream is aborted. Absent = ready at once. */
+  /**
+   * GETs wait until this resolves; other requests do not, but see {@link Message.early}. When it rejects the stream is
+   * aborted. Absent = ready at once.
+   */
   ready?: Promise<void>
   /** {@link Clock.now} when this node was last in touch with the peer, before the stream; absent = it never was. */
   contactBefore?: number | undefined
@@ -63,7 +66,18 @@ export class Responder {
   #caughtUpAt = -Infinity
   #isClosed = false
 
-  constructor ({ stream, peer, lanes, answers, clock, ready, contactBefore, rooms, turns = new FairTurns(), onClose }: ResponderInit) {
+  constructor ({
+    stream,
+    peer,
+    lanes,
+    answers,
+    clock,
+    ready,
+    contactBefore,
+    rooms,
+    turns = new FairTurns(),
+    onClose
+  }: ResponderInit) {
     this.#stream = stream
     this.peer = peer
     this.#answers = answers
@@ -79,7 +93,17 @@ export class Responder {
       onDrained: () => { if (!this.#isClosed) this.#inlet.readOn() }
     })
     this.#replies = new Replies(this.#outbox)
-    this.#gets = new ServedGets({ peer, maxTags: maxTagsOn(stream), lane: lanes.requests, answers, clock, turns, outbox: this.#outbox, replies: this.#replies, ready })
+    this.#gets = new ServedGets({
+      peer,
+      maxTags: maxTagsOn(stream),
+      lane: lanes.requests,
+      answers,
+      clock,
+      turns,
+      outbox: this.#outbox,
+      replies: this.#replies,
+      ready
+    })
     this.#ready = ready
     ready?.then(() => {
       this.#ready = undefined
@@ -110,8 +134,9 @@ export class Responder {
   }
 
   /**
-   * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. The peer counts on being told of
-   * all later removals: 1. it was frozen, and given up here; 2. it asks what it missed, and answers from memory again;
+   * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. The peer counts on
+   * being told of all later removals: 1. it was frozen, and given up here; 2. it asks what it missed, and answers from
+   * memory again;
    * 3. something is removed before it is a member again.
    */
   get caughtUpAt (): number {
@@ -140,8 +165,9 @@ export class Responder {
   }
 
   /**
-   * Milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that is larger. 1. A machine is suspended, its clocks
-   * with it; 2. others give it up, and remove what it has; 3. it wakes, and takes an hour for a moment.
+   * Milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that is larger. 1.
+   * A machine is suspended, its clocks with it; 2. others give it up, and remove what it has; 3. it wakes, and takes an
+   * hour for a moment.
    */
   #apartFor (elapsed: number): number {
     const now = this.#clock.now()
@@ -173,14 +199,21 @@ export class Responder {
 
   #answer (frame: Buffer, id: number): void {
     const answerer = this.#answers.to(typeOf(frame))
-    if (answerer === undefined) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where a request belongs`)
+    if (answerer === undefined) {
+      throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where a request belongs`)
+    }
     const { message, handle } = answerer
     const { lane } = message
     const asked = readFrame(message, frame)
     const question = message.type === CATCH_UP.type ? this.#apartFor(asked as number) : asked
     if (message.type === CATCH_UP.type) this.#caughtUpAt = this.#clock.now()
-    const write = (answer: unknown): void => { writeFrame(this.#outbox.frames, id, message.answer, answer) }
-    const work = (): unknown => this.#ready !== undefined && message.early !== undefined ? message.early(question) : handle(this.peer, question, this)
+    const write = (answer: unknown): void => {
+      writeFrame(this.#outbox.frames, id, message.answer, answer)
+    }
+    const work = (): unknown =>
+      this.#ready !== undefined && message.early !== undefined
+        ? message.early(question)
+        : handle(this.peer, question, this)
     this.#replies.answer(lane === undefined ? undefined : this.#lanes[lane], id, frame.length, work, write)
   }
 }
@@ -200,8 +233,17 @@ export class Replies {
     this.#isClosed = true
   }
 
-  /** @param lane - undefined = the request is not counted @param write - writes the result; may throw, having written nothing */
-  answer<T> (lane: Lane | undefined, id: number, bytes: number, work: () => T | Promise<T>, write: (result: T) => void): void {
+  /**
+   * @param lane - undefined = the request is not counted
+   * @param write - writes the result; may throw, having written nothing
+   */
+  answer<T>(
+    lane: Lane | undefined,
+    id: number,
+    bytes: number,
+    work: () => T | Promise<T>,
+    write: (result: T) => void
+  ): void {
     if (lane !== undefined && this.refuseIfFull(lane, id, bytes)) return
     try {
       const result = work()
@@ -213,14 +255,28 @@ export class Replies {
   }
 
   /** @param onAnswered - called after the answer was written, if the stream is still open */
-  answerLater<T> (lane: Lane | undefined, id: number, bytes: number, result: Promise<T>, write: (result: T) => void, onAnswered?: () => void): void {
+  answerLater<T>(
+    lane: Lane | undefined,
+    id: number,
+    bytes: number,
+    result: Promise<T>,
+    write: (result: T) => void,
+    onAnswered?: () => void
+  ): void {
     lane?.enter(bytes)
-    void result.then(value => { if (!this.#isClosed) write(value) }).catch((err: unknown) => { this.fail(id, err) }).then(() => {
-      lane?.leave(bytes)
-      if (this.#isClosed) return
-      onAnswered?.()
-      this.#outbox.flushSettled()
-    })
+    void result
+      .then(value => {
+        if (!this.#isClosed) write(value)
+      })
+      .catch((err: unknown) => {
+        this.fail(id, err)
+      })
+      .then(() => {
+        lane?.leave(bytes)
+        if (this.#isClosed) return
+        onAnswered?.()
+        this.#outbox.flushSettled()
+      })
   }
 
   /** Refuses a request if the lane is full. @returns whether it did */
@@ -268,7 +324,10 @@ export interface ServedGetsInit {
 /** The part of a GET that all its keys share. */
 export interface SharedQuestion { readonly ask: Ask, readonly group: string, readonly trace: Carrier | undefined }
 
-/** The GETs of one stream: what is in memory is answered without a promise, the rest when it is there, unless nobody wants it any more. */
+/**
+ * The GETs of one stream: what is in memory is answered without a promise, the rest when it is there, unless nobody
+ * wants it any more.
+ */
 export class ServedGets {
   readonly #init: ServedGetsInit
   /** The callers of GETs under way, by the id of the GET. */
@@ -285,7 +344,10 @@ export class ServedGets {
     init.ready?.then(() => { this.#beReady() }, () => { this.#beReady() })
   }
 
-  /** Lets loads go on for ORPHANED_FOR: a peer whose stream was lost asks again on a new one, and joins them. Then the old callers are aborted. */
+  /**
+   * Lets loads go on for ORPHANED_FOR: a peer whose stream was lost asks again on a new one, and joins them. Then the
+   * old callers are aborted.
+   */
   close (reason: Error): void {
     this.#isClosed = true
     const callers = [...this.#callers.values()]
@@ -294,7 +356,11 @@ export class ServedGets {
     this.#callers.clear()
   }
 
-  /** Answers for one key after the other. @param id - the request id of the first key @returns the work that is left when the turn is over */
+  /**
+   * Answers for one key after the other.
+   * @param id - the request id of the first key
+   * @returns the work that is left when the turn is over
+   */
   answer (id: number, keys: readonly string[], question: SharedQuestion): Rest | undefined {
     const { turns } = this.#init
     let next = 0
@@ -321,7 +387,9 @@ export class ServedGets {
 
   /** @returns how many frames of the turn this has used */
   #get (id: number, key: string, question: SharedQuestion): number {
-    if (this.#callers.size > 0 && this.#callers.has(id)) throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
+    if (this.#callers.size > 0 && this.#callers.has(id)) {
+      throw new ProtocolViolationError(`a second request ${id} while the first one is open`)
+    }
     const { lane, replies } = this.#init
     const caller = new Caller()
     if (lane.open > 0 && replies.refuseIfFull(lane, id, key.length)) return 1
@@ -332,7 +400,18 @@ export class ServedGets {
         return framesForHit(value?.bytes.byteLength ?? 0)
       }
       this.#callers.set(id, caller)
-      replies.answerLater(lane, id, key.length, value, value => { this.#reply(id, question, value) }, () => { this.#callers.delete(id) })
+      replies.answerLater(
+        lane,
+        id,
+        key.length,
+        value,
+        value => {
+          this.#reply(id, question, value)
+        },
+        () => {
+          this.#callers.delete(id)
+        }
+      )
     } catch (err) {
       replies.fail(id, err)
     }
@@ -375,7 +454,10 @@ export class ServedGets {
   }
 }
 
-/** A peer that asked for a key, and may say that it does not want it any more. Like {@link Cancellation}, but costs next to nothing until somebody listens: what is in memory is answered at once. */
+/**
+ * A peer that asked for a key, and may say that it does not want it any more. Like {@link Cancellation}, but costs next
+ * to nothing until somebody listens: what is in memory is answered at once.
+ */
 export class Caller implements Abortable {
   #cancellation: Cancellation | undefined
   #reason: Error | undefined
@@ -411,26 +493,54 @@ const ORPHANED_FOR = 2_000
  * @param caller - aborts when the peer does not want the value any more
  * @param carrier - the trace that the peer's request belongs to, as it says
  */
-export type GetHandler = (peer: string, group: string, key: string, ask: Ask, caller: Abortable, carrier?: Carrier) => ServedValue
+export type GetHandler = (
+  peer: string,
+  group: string,
+  key: string,
+  ask: Ask,
+  caller: Abortable,
+  carrier?: Carrier
+) => ServedValue
 
-/** Answers a request of any other kind. May throw or reject with anything. Bytes in the question are a view of the frame: valid until this returns, which is before its promise settles. */
-export type Handler<Question, Answer> = (peer: string, question: Question, stream: Pick<Responder, 'isClosed'>) => Answer | Promise<Answer>
+/**
+ * Answers a request of any other kind. May throw or reject with anything. Bytes in the question are a view of the
+ * frame: valid until this returns, which is before its promise settles.
+ */
+export type Handler<Question, Answer> = (
+  peer: string,
+  question: Question,
+  stream: Pick<Responder, 'isClosed'>
+) => Answer | Promise<Answer>
 
-export interface Answerer<Question, Answer> { readonly message: Message<Question, Answer>, readonly handle: Handler<Question, Answer> }
+export interface Answerer<Question, Answer> {
+  readonly message: Message<Question, Answer>
+  readonly handle: Handler<Question, Answer>
+}
 
 /**
  * Returns the handler that serves other members' GETs from this node's groups.
  *
- * @param denied - by member, the groups that it said it lacks @param onAsked - called when a member asks for a value of such a group after all
+ * @param denied - by member, the groups that it said it lacks @param onAsked - called when a member asks for a value of
+ * such a group after all
  * @throws GroupNotFoundError
  */
-export function servedBy (groups: ReadonlyMap<string, { serve (key: string, ask: Ask, caller: Abortable, asker: string): ServedValue }>, denied: ReadonlyMap<string, ReadonlySet<string>>, onAsked: (member: string, group: string) => void): GetHandler {
+export function servedBy (
+  groups: ReadonlyMap<string, { serve(key: string, ask: Ask, caller: Abortable, asker: string): ServedValue }>,
+  denied: ReadonlyMap<string, ReadonlySet<string>>,
+  onAsked: (member: string, group: string) => void
+): GetHandler {
   return (peer, name, key, ask, caller, carrier = {}) => {
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
     if (denied.size > 0 && denied.get(peer)?.has(name) === true) onAsked(peer, name)
     if (!SERVE.start.hasSubscribers) return group.serve(key, ask, caller, peer)
-    return traced(SERVE, async () => toKeep(group.serve(key, ask, caller, peer)), { peer, group: name, key, ask, carrier })
+    return traced(SERVE, async () => toKeep(group.serve(key, ask, caller, peer)), {
+      peer,
+      group: name,
+      key,
+      ask,
+      carrier
+    })
   }
 }
 
@@ -446,7 +556,9 @@ export class Answerers {
   /** @throws Error when another kind has the same type */
   on<Question, Answer> (message: Message<Question, Answer>, handle: Handler<Question, Answer>): this {
     const other = this.#byType.get(message.type)?.message
-    if (other !== undefined) throw new Error(`${message.name} and ${other.name} are requests of the same type, ${message.type}`)
+    if (other !== undefined) {
+      throw new Error(`${message.name} and ${other.name} are requests of the same type, ${message.type}`)
+    }
     this.#byType.set(message.type, { message, handle } as unknown as Answerer<unknown, unknown>)
     return this
   }

@@ -1,5 +1,6 @@
-// Helpers for conversations on a stream of their own: length-prefixed messages, until one side closes. A reader that takes its time with each message is not flooded: when
-// more has come than it may hold, the stream is not read until it has caught up. (libp2p's own reader of messages holds whatever comes.)
+// Helpers for conversations on a stream of their own: length-prefixed messages, until one side closes. A reader that
+// takes its time with each message is not flooded: when more has come than it may hold, the stream is not read until it
+// has caught up. (libp2p's own reader of messages holds whatever comes.)
 
 import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
@@ -12,12 +13,18 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 export interface MessagesInit {
   /** Limit for the bytes of one message. */
   maxDataLength: number
-  /** Limit for the bytes that have arrived and are not read yet. A little more arrives before the other side notices the pause. */
+  /**
+   * Limit for the bytes that have arrived and are not read yet. A little more arrives before the other side notices the
+   * pause.
+   */
   maxWaiting: number
 }
 
 /** Ends when the peer has closed its end. Throws when the stream is lost, or a message is too long. */
-export function messagesOf (stream: Stream, { maxDataLength, maxWaiting }: MessagesInit): AsyncGenerator<Uint8ArrayList> {
+export function messagesOf (
+  stream: Stream,
+  { maxDataLength, maxWaiting }: MessagesInit
+): AsyncGenerator<Uint8ArrayList> {
   return pipe(chunksOf(stream, maxWaiting), chunks => lp.decode(chunks, { maxDataLength }))
 }
 
@@ -40,8 +47,12 @@ function chunksOf (stream: Stream, maxWaiting: number): AsyncGenerator<Uint8Arra
     wake?.()
     pressure.pauseIfBehind()
   })
-  stream.addEventListener('remoteCloseWrite', () => { end() })
-  stream.addEventListener('close', ({ error }) => { end(isOver ? undefined : error ?? new ConnectionLostError('the peer closed the stream')) })
+  stream.addEventListener('remoteCloseWrite', () => {
+    end()
+  })
+  stream.addEventListener('close', ({ error }) => {
+    end(isOver ? undefined : (error ?? new ConnectionLostError('the peer closed the stream')))
+  })
   return (async function * () {
     for (;;) {
       const next = waiting.shift()

@@ -28,10 +28,19 @@ export interface Way { readonly stream: Stream, readonly via?: string | undefine
 
 /** Milliseconds after which this node also looks for a relay. A handshake takes less, unless both sides are busy. */
 const PATIENCE = 500
-/** How many searches for a relay may run at once only because a dial is slow: when many members start on one machine, all dials are slow. */
+/**
+ * How many searches for a relay may run at once only because a dial is slow: when many members start on one machine,
+ * all dials are slow.
+ */
 const MAX_LOOKING = 2
 /** Names of errors that no relay helps with: the peer was reached, or is not meant to be. */
-const FINAL = new Set(['UnsupportedProtocolError', 'HandshakeRefusedError', 'PeerUnreachableError', 'NotStartedError', 'TooLateError'])
+const FINAL = new Set([
+  'UnsupportedProtocolError',
+  'HandshakeRefusedError',
+  'PeerUnreachableError',
+  'NotStartedError',
+  'TooLateError'
+])
 
 export class Ways {
   readonly #init: WaysInit
@@ -42,21 +51,28 @@ export class Ways {
   }
 
   /**
-   * Opens a stream directly or through a relay, whichever succeeds first. An error says that the peer's host refuses only if no other member hears the peer.
+   * Opens a stream directly or through a relay, whichever succeeds first. An error says that the peer's host refuses
+   * only if no other member hears the peer.
    *
-   * @param onDirect - called when a relay was taken, and the direct connection, which is better, turns out to work after all
+   * @param onDirect - called when a relay was taken, and the direct connection, which is better, turns out to work
+   * after all
    */
   async open (peer: PeerId, timeout: number, onDirect: () => void): Promise<Way> {
     const { dialler, protocols, reach, clock } = this.#init
     const id = peer.toString()
     const search = { isOver: false }
     const wantedUntil = clock.now() + 2 * timeout
-    // 1. the dial waits for its turn; 2. one stream after the other is given up, or relayed; 3. all of them open at once, and the peer refuses this node for that
+    // 1. the dial waits for its turn; 2. one stream after the other is given up, or relayed; 3. all of them open at
+    //    once, and the peer refuses this node for that
     const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Way => ({ stream }))
-    const outcome = direct.then(() => 'open' as const, (err: unknown) => FINAL.has((err as Error).name) ? 'final' as const : 'failed' as const)
+    const outcome = direct.then(
+      () => 'open' as const,
+      (err: unknown) => (FINAL.has((err as Error).name) ? ('final' as const) : ('failed' as const))
+    )
     const isKnown = reach.way(id) !== undefined
-    const wait = (): Promise<Awaited<typeof outcome> | 'late'> => within(clock, PATIENCE, outcome, () => 'late' as const)
+    const wait = (): Promise<Awaited<typeof outcome> | 'late'> =>
+      within(clock, PATIENCE, outcome, () => 'late' as const)
     let soon = isKnown ? 'late' : await wait()
     const isSlow = soon === 'late' && !isKnown
     // a crowded process keeps waiting: its search for a relay would ask all members, and have each of them dial
@@ -78,7 +94,12 @@ export class Ways {
   }
 
   /** Aborts the stream of the slower way, and reports whether the direct connection works. */
-  #settle (id: string, { via }: Way, { direct, round }: { direct: Promise<Way>, round: Promise<Way> }, onDirect: () => void): void {
+  #settle (
+    id: string,
+    { via }: Way,
+    { direct, round }: { direct: Promise<Way>; round: Promise<Way> },
+    onDirect: () => void
+  ): void {
     const { reach } = this.#init
     if (via === undefined) round.then(({ stream }) => { stream.abort(new Error('there is a shorter way')) }, () => {})
     else {
@@ -120,7 +141,13 @@ class NoWayError extends Error {
   readonly hearsay: Hearsay
 
   constructor (hearsay: Hearsay) {
-    super(hearsay === 'heard' ? 'others hear it' : hearsay === 'silent' ? 'nobody else hears it' : 'not all others say whether they hear it')
+    super(
+      hearsay === 'heard'
+        ? 'others hear it'
+        : hearsay === 'silent'
+          ? 'nobody else hears it'
+          : 'not all others say whether they hear it'
+    )
     this.hearsay = hearsay
   }
 }

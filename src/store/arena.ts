@@ -83,7 +83,9 @@ export function isPackable (text: string): boolean {
 
 export class Arena {
   #maxBlocks = 0
-  /** Indexed by block number. An address is that number times the {@link UNIT}s in a block, plus the offset in units. */
+  /**
+   * Indexed by block number. An address is that number times the {@link UNIT}s in a block, plus the offset in units.
+   */
   readonly #blocks: Array<Block | undefined> = []
   readonly #unusedNumbers: number[] = []
   readonly #spare: Memory[] = []
@@ -105,7 +107,10 @@ export class Arena {
     return (this.#blocks.length - this.#unusedNumbers.length) * BLOCK_BYTES
   }
 
-  /** Copies a value in. @returns its address, or undefined if it needs its own buffer: it is too long, or the arena is full */
+  /**
+   * Copies a value in.
+   * @returns its address, or undefined if it needs its own buffer: it is too long, or the arena is full
+   */
   store (bytes: Uint8Array): number | undefined {
     const address = this.#take(bytes.byteLength)
     if (address !== undefined) this.memoryAt(address).bytes.set(bytes, this.offsetOf(address))
@@ -175,7 +180,14 @@ export class Arena {
   #openBlock (size: number): number | undefined {
     if (this.#unusedNumbers.length === 0 && this.#blocks.length >= this.#maxBlocks) return undefined
     const number = this.#unusedNumbers.pop() ?? this.#blocks.length
-    this.#blocks[number] = { memory: this.#spare.pop() ?? newMemory(), letters: undefined, slotBytes: size, free: [], unused: 0, used: 0 }
+    this.#blocks[number] = {
+      memory: this.#spare.pop() ?? newMemory(),
+      letters: undefined,
+      slotBytes: size,
+      free: [],
+      unused: 0,
+      used: 0
+    }
     const open = this.#open.get(size)
     if (open === undefined) this.#open.set(size, [number])
     else open.push(number)
@@ -210,7 +222,9 @@ function isFull (block: Block): boolean {
 // The keys of a store by slot, in the arena rather than on the garbage collector's heap. On the heap, a key
 // would be in the old generation when it is evicted, and would wait for a full collection.
 
-/** Other tables start with 64 slots and grow at the same rate, so this size keeps them from all being copied at once. */
+/**
+ * Other tables start with 64 slots and grow at the same rate, so this size keeps them from all being copied at once.
+ */
 const FIRST_SIZE = 72
 
 export class PackedKeys implements Keys {
@@ -240,7 +254,9 @@ export class PackedKeys implements Keys {
 
   get (slot: number): string {
     const address = this.#address[slot] as number
-    return address === NOWHERE ? this.#unpacked.get(slot) as string : this.#arena.text(address, this.#length[slot] as number)
+    return address === NOWHERE
+      ? (this.#unpacked.get(slot) as string)
+      : this.#arena.text(address, this.#length[slot] as number)
   }
 
   /** The arena address of a slot's key; {@link NOWHERE} = the key is not in the arena. */

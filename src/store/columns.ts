@@ -1,4 +1,5 @@
-// Columns are typed arrays indexed by slot, outside the garbage collector's heap. This file grows them without holding up gets.
+// Columns are typed arrays indexed by slot, outside the garbage collector's heap. This file grows them without holding
+// up gets.
 
 import { release } from './release.js'
 
@@ -11,23 +12,34 @@ export function wider<A extends Column> (column: A, into: A): A {
 }
 
 /** Reads and replaces a column of a table. New slots hold `empty`, or 0. */
-export type Access<Table> = readonly [get: (table: Table) => Column, set: (table: Table, column: never) => void, empty?: number]
+export type Access<Table> = readonly [
+  get: (table: Table) => Column,
+  set: (table: Table, column: never) => void,
+  empty?: number
+]
 
 /** Each growth multiplies a column's length by this. */
 const GROWTH = 1.25
-/** Each column grows in STEPS steps, spread over the filling of WIDENED_WITHIN of the slots. The last column is done when the table is full. */
+/**
+ * Each column grows in STEPS steps, spread over the filling of WIDENED_WITHIN of the slots. The last column is done
+ * when the table is full.
+ */
 const STEPS = 8
 const WIDENED_WITHIN = 1 / 112
 
 /**
- * Grows the columns of a table in steps, before they are full. The first write to a page of memory costs far more than copying one: for the
- * columns of a million entries it takes a tenth of a second, while gets wait.
+ * Grows the columns of a table in steps, before they are full. The first write to a page of memory costs far more than
+ * copying one: for the columns of a million entries it takes a tenth of a second, while gets wait.
  *
- * A replaced column is emptied, so never hold one while slots are added. All replaced columns together are four times as large as the table. Left to the
- * garbage collector, they would leave holes between the values that were stored meanwhile, and the process would keep that memory.
+ * A replaced column is emptied, so never hold one while slots are added. All replaced columns together are four times
+ * as large as the table. Left to the garbage collector, they would leave holes between the values that were stored
+ * meanwhile, and the process would keep that memory.
  */
 export class Widener<Table> {
-  /** The slot at which the next step is due. All columns cover the slots below it, so those need no call of {@link reach}. */
+  /**
+   * The slot at which the next step is due. All columns cover the slots below it, so those need no call of
+   * {@link reach}.
+   */
   dueAt: number
   readonly #table: Table
   readonly #columns: ReadonlyArray<Access<Table>>

@@ -1,11 +1,13 @@
-// Remembers the keys that left a store recently, and popular ones for longer, each as a 16-bit "mark". A returning key tells the store its earlier use count, and how much room new entries need.
+// Remembers the keys that left a store recently, and popular ones for longer, each as a 16-bit "mark". A returning key
+// tells the store its earlier use count, and how much room new entries need.
 //
-// A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon after it was dropped, a little more room would have
-// saved the load. So each return of a new entry gives new entries more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its row,
-// and its effect is divided by the number of marks of its kind.
+// A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon
+// after it was dropped, a little more room would have saved the load. So each return of a new entry gives new entries
+// more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its
+// row, and its effect is divided by the number of marks of its kind.
 //
-// Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays near the new entries' fraction of all uses: it is
-// large only where most keys are wanted just twice.
+// Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays
+// near the new entries' fraction of all uses: it is large only where most keys are wanted just twice.
 //
 // The numbers below were chosen by replaying recorded traces; see docs/caching.md.
 
@@ -25,7 +27,10 @@ const USES_SHIFT = 11
 const HASH_BITS = 2 ** USES_SHIFT - 1
 /** The newest marks of a row are never replaced, however few uses they have. */
 const NEWEST = 4
-/** An evicted key returns with USES_KEPT of its uses, less USES_FADED for each place that its mark has moved back in its row. */
+/**
+ * An evicted key returns with USES_KEPT of its uses, less USES_FADED for each place that its mark has moved back in its
+ * row.
+ */
 const USES_KEPT = 0.75
 const USES_FADED = 0.25
 /** The new entries' share of the room: initial, minimum and maximum. */
@@ -37,7 +42,10 @@ const SHARE_FOR_USES = 2
 /** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
 const STEP_UP = 80
 const STEP_DOWN = 20
-/** This fraction of all marks is added to the divisor of a step, so that a return of a rare kind cannot move the share far. */
+/**
+ * This fraction of all marks is added to the divisor of a step, so that a return of a rare kind cannot move the share
+ * far.
+ */
 const LEAST_OF_A_KIND = 1 / 64
 /** `#secondUses` averages over this many recent uses, as a fraction of the number of marks. */
 const USES_WEIGHED = 1 / 4
@@ -45,7 +53,10 @@ const USES_WEIGHED = 1 / 4
 export class Departed {
   /** The part of the room that new entries may take. */
   newShare = FIRST_SHARE
-  /** One mark per key; one key in 250 is mistaken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 = none. */
+  /**
+   * One mark per key; one key in 250 is mistaken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 =
+   * none.
+   */
   #marks = new Uint16Array(0)
   /** How many marks there are of each kind. */
   readonly #counts = [0, 0, 0]
@@ -60,7 +71,8 @@ export class Departed {
    * @param hash - the same in each process, so that the same gets lead to the same evictions
    * @param uses - not counting the first, up to {@link MOST_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
-   * @param entries - the store's size: twice as many keys are remembered. If the table is far too small for that, an empty larger one replaces it
+   * @param entries - the store's size: twice as many keys are remembered. If the table is far too small for that, an
+   * empty larger one replaces it
    */
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {
     if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
@@ -77,7 +89,10 @@ export class Departed {
     this.#count(mark, 1)
   }
 
-  /** Picks the place in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest of those with the fewest uses. */
+  /**
+   * Picks the place in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest of
+   * those with the fewest uses.
+   */
   #leastUsed (row: number): number {
     let found = row
     let fewest = Infinity
@@ -96,7 +111,10 @@ export class Departed {
     this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) * this.#weightOfUse
   }
 
-  /** Forgets a key that is stored again. @returns its uses after the first one, this return included; 0 = it is not remembered */
+  /**
+   * Forgets a key that is stored again.
+   * @returns its uses after the first one, this return included; 0 = it is not remembered
+   */
   comesBack (hash: number): number {
     if (this.#marks.length === 0) return 0
     const row = this.#row(hash)
@@ -118,8 +136,13 @@ export class Departed {
   #learn (mark: number): void {
     const kind = kindOf(mark)
     this.used(usesOf(mark))
-    const step = (kind === DROPPED_NEW ? STEP_UP : -STEP_DOWN) / (this.#counts[kind] as number + LEAST_OF_A_KIND * this.#marks.length)
-    this.newShare = Math.max(LEAST_SHARE, Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MOST_SHARE))
+    const step =
+      (kind === DROPPED_NEW ? STEP_UP : -STEP_DOWN) /
+      ((this.#counts[kind] as number) + LEAST_OF_A_KIND * this.#marks.length)
+    this.newShare = Math.max(
+      LEAST_SHARE,
+      Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MOST_SHARE)
+    )
   }
 
   #count (mark: number, change: number): void {

@@ -1,10 +1,13 @@
-// Stores entries, counts their memory, and decides which to evict first. The main cache and the hot cache are one store each.
+// Stores entries, counts their memory, and decides which to evict first. The main cache and the hot cache are one store
+// each.
 //
-// Most loaded values are never asked for again, and in an LRU each of them evicts one that is. So the main cache has two lists, each in the order of use.
-// An entry starts as "new", and new entries get a share of the room. The least recently used of them is evicted, unless it was used again: then it is "proven" and
-// moves to the other list. Proven entries are evicted as in an LRU, but after each use an entry is spared once for each use beyond its second, up to 14 times. A key that left recently returns as
-// proven, with most of its use count. This is S3-FIFO (Yang and others, SOSP 2023), but with lists in the order of use, with counts that outlast their entries, and with a share
-// that adapts to the keys that return: see departed.ts.
+// Most loaded values are never asked for again, and in an LRU each of them evicts one that is. So the main cache has
+// two lists, each in the order of use. An entry starts as "new", and new entries get a share of the room. The least
+// recently used of them is evicted, unless it was used again: then it is "proven" and moves to the other list. Proven
+// entries are evicted as in an LRU, but after each use an entry is spared once for each use beyond its second, up to 14
+// times. A key that left recently returns as proven, with most of its use count. This is S3-FIFO (Yang and others, SOSP
+// 2023), but with lists in the order of use, with counts that outlast their entries, and with a share that adapts to
+// the keys that return: see departed.ts.
 
 import { markAsUntransferable } from 'node:worker_threads'
 import { AsciiKeys } from './ascii-keys.js'
@@ -29,7 +32,9 @@ export interface EntryStoreInit {
   /** The clock that dates each use; see {@link NodeMemory.uses}. */
   time?: { readonly uses: number } | undefined
   maxItems?: number
-  /** Keep a list of new entries, so that entries used only once are evicted early. Otherwise the store is a plain LRU. */
+  /**
+   * Keep a list of new entries, so that entries used only once are evicted early. Otherwise the store is a plain LRU.
+   */
   hasNews?: boolean
   /** Milliseconds after its ttl for which a value may still be served. @default without end */
   usableFor?: () => number
@@ -70,7 +75,10 @@ const KEPT_FROM_READ = 4
 const MAX_COST = 2 ** 31 - 1
 /** Slots that each eviction first checks for a value that is too old to serve. */
 const LOOKED_AT_FOR_OLD = 4
-/** One eviction spares at most this many proven entries in a row. Otherwise, if all are popular, storing one value would walk through the cache many times. */
+/**
+ * One eviction spares at most this many proven entries in a row. Otherwise, if all are popular, storing one value would
+ * walk through the cache many times.
+ */
 const MOST_SPARED = 256
 /** A value that was slow to load starts with this use count. */
 const DEAR_USES = 7
@@ -98,7 +106,15 @@ export class EntryStore<V> implements Home {
   /** By slot: the serial, plus one, of the entry that this member's heir has received; see {@link bequeathed}. */
   #bequeathed = new Uint32Array(0)
 
-  constructor ({ arena, time, maxItems = Infinity, hasNews = false, usableFor = () => Infinity, onBytes = () => {}, onEvict }: EntryStoreInit) {
+  constructor ({
+    arena,
+    time,
+    maxItems = Infinity,
+    hasNews = false,
+    usableFor = () => Infinity,
+    onBytes = () => {},
+    onEvict
+  }: EntryStoreInit) {
     this.#usableFor = usableFor
     this.#departed = hasNews ? new Departed() : undefined
     this.#slots = new Slots(time, this.#departed)
@@ -150,12 +166,20 @@ export class EntryStore<V> implements Home {
     return this.#read(key, slot)
   }
 
-  /** Reads a key without counting a use. The bytes are a view of the store's memory, valid in this tick only; see {@link ownBytes}. */
+  /**
+   * Reads a key without counting a use. The bytes are a view of the store's memory, valid in this tick only; see
+   * {@link ownBytes}.
+   */
   look (key: string): { bytes: Uint8Array, tags: readonly string[], freshUntil: number, since: number } | undefined {
     const slot = this.#index.find(key)
     if (slot === undefined || this.#isGivenAway(slot)) return undefined
     const { tags, freshUntil, since } = this.#slots
-    return { bytes: this.viewOf(slot), tags: tags[slot] ?? NO_TAGS, freshUntil: freshUntil[slot] as number, since: since[slot] as number }
+    return {
+      bytes: this.viewOf(slot),
+      tags: tags[slot] ?? NO_TAGS,
+      freshUntil: freshUntil[slot] as number,
+      since: since[slot] as number
+    }
   }
 
   has (key: string): boolean {
@@ -169,7 +193,8 @@ export class EntryStore<V> implements Home {
    * @returns whether there is such a value and `found` accepted it
    */
   answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
-    const slot = keys instanceof AsciiKeys ? this.#index.findBytes(keys, index) : this.#index.find(keys[index] as string)
+    const slot =
+      keys instanceof AsciiKeys ? this.#index.findBytes(keys, index) : this.#index.find(keys[index] as string)
     if (slot === undefined) return false
     const { freshUntil, address, length, tags, demandCount, demandWhen } = this.#slots
     const until = freshUntil[slot] as number
@@ -180,7 +205,16 @@ export class EntryStore<V> implements Home {
     const count = demandCount[slot] as number
     const when = demandWhen[slot] as number
     const isPopular = this.asked(slot, now)
-    if (!found.add(this.#arena.memoryAt(from), this.#arena.offsetOf(from), length[slot] as number, until - now, tags[slot] ?? NO_TAGS, isPopular)) {
+    if (
+      !found.add(
+        this.#arena.memoryAt(from),
+        this.#arena.offsetOf(from),
+        length[slot] as number,
+        until - now,
+        tags[slot] ?? NO_TAGS,
+        isPopular
+      )
+    ) {
       // the asker will ask for this key again by itself, and that request is counted
       demandCount[slot] = count
       demandWhen[slot] = when
@@ -214,7 +248,8 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * Makes fresh guests this member's own, and drops stale ones. It copies no values: a store may inherit gigabytes, and gets wait meanwhile.
+   * Makes fresh guests this member's own, and drops stale ones. It copies no values: a store may inherit gigabytes, and
+   * gets wait meanwhile.
    *
    * @param from - this store, or one with the same arena
    */
@@ -237,7 +272,13 @@ export class EntryStore<V> implements Home {
     from.#cool(at)
     this.delete(key)
     const theirs = from.#slots
-    const slot = this.#takeSlot(key, theirs.since[at] as number, theirs.cost[at] as number, theirs.tags[at] ?? NO_TAGS, false)
+    const slot = this.#takeSlot(
+      key,
+      theirs.since[at] as number,
+      theirs.cost[at] as number,
+      theirs.tags[at] ?? NO_TAGS,
+      false
+    )
     const slots = this.#slots
     slots.address[slot] = theirs.address[at] as number
     theirs.address[at] = NOWHERE
@@ -260,7 +301,11 @@ export class EntryStore<V> implements Home {
       if (ofAll === stays) return []
       const slots = this.#slotsUnder(lease, room)
       if (ofAll !== undefined) return { lease, fate: ofAll, slots: slots.slice() }
-      return Array.from(slotsByOwner(slots, this.#slots.place, fates.ownerAt), ([owner, slots]) => ({ lease, fate: fates.of(owner, lease), slots })).filter(({ fate }) => fate !== stays)
+      return Array.from(slotsByOwner(slots, this.#slots.place, fates.ownerAt), ([owner, slots]) => ({
+        lease,
+        fate: fates.of(owner, lease),
+        slots
+      })).filter(({ fate }) => fate !== stays)
     })
   }
 
@@ -269,8 +314,13 @@ export class EntryStore<V> implements Home {
     const { lease: leases, count } = this.#slots
     let found = 0
     // indexOf is quick also where V8 has not optimised this, which runs seldom
-    if (lease !== undefined) for (let slot = leases.indexOf(lease); slot !== -1; slot = leases.indexOf(lease, slot + 1)) room[found++] = slot
-    else for (let slot = 0; slot < count; slot++) if ((slot >= leases.length || leases[slot] === undefined) && this.#index.has(slot)) room[found++] = slot
+    if (lease !== undefined) {
+      for (let slot = leases.indexOf(lease); slot !== -1; slot = leases.indexOf(lease, slot + 1)) room[found++] = slot
+    } else {
+      for (let slot = 0; slot < count; slot++) {
+        if ((slot >= leases.length || leases[slot] === undefined) && this.#index.has(slot)) room[found++] = slot
+      }
+    }
     return room.subarray(0, found)
   }
 
@@ -286,7 +336,9 @@ export class EntryStore<V> implements Home {
   /** Drops all values that other members own. */
   dropGuests (): void {
     const { lease } = this.#slots
-    for (let slot = 0; this.#guests > 0 && slot < lease.length; slot++) if (lease[slot] !== undefined) this.delete(this.#index.key(slot))
+    for (let slot = 0; this.#guests > 0 && slot < lease.length; slot++) {
+      if (lease[slot] !== undefined) this.delete(this.#index.key(slot))
+    }
   }
 
   /** Makes all entries this member's own. */
@@ -299,7 +351,10 @@ export class EntryStore<V> implements Home {
 
   /** Whether every entry is a guest that this member owns after the change of the ring. */
   areAllInherited (fates: Fates): boolean {
-    return this.#changes(fates).reduce((sum, { fate, slots }) => fate === 'own' ? sum + slots.length : sum, 0) === this.items
+    return (
+      this.#changes(fates).reduce((sum, { fate, slots }) => (fate === 'own' ? sum + slots.length : sum), 0) ===
+      this.items
+    )
   }
 
   /** Whether any guest is still fresh at `now`. */
@@ -345,7 +400,8 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * Adds an entry whose value was loaded at `since`. Its bytes are copied, or kept if they are the whole of their buffer and too long for the arena.
+   * Adds an entry whose value was loaded at `since`. Its bytes are copied, or kept if they are the whole of their
+   * buffer and too long for the arena.
    *
    * @param key - must not be in the store
    * @param isDear - the value was slow to load, so it is kept as if it had been used often
@@ -361,7 +417,16 @@ export class EntryStore<V> implements Home {
   }
 
   /** As {@link add}, for a value that no reader waits for. @returns its slot */
-  addBytes (key: string, bytes: Uint8Array, tags: readonly string[], freshUntil: number, lease: Lease | undefined, since: number, cost: number, isDear = false): number {
+  addBytes (
+    key: string,
+    bytes: Uint8Array,
+    tags: readonly string[],
+    freshUntil: number,
+    lease: Lease | undefined,
+    since: number,
+    cost: number,
+    isDear = false
+  ): number {
     const address = this.#arena.store(bytes)
     const slot = this.#takeSlot(key, since, Math.min(MAX_COST, cost), tags, isDear)
     const slots = this.#slots
@@ -506,7 +571,10 @@ export class EntryStore<V> implements Home {
     if (slot !== undefined) this.#evict(slot)
   }
 
-  /** Checks a few slots, further ones on each call, and evicts a value that is too old to serve. If the ttl is about as long as entries stay, many would otherwise hold room until their turn. */
+  /**
+   * Checks a few slots, further ones on each call, and evicts a value that is too old to serve. If the ttl is about as
+   * long as entries stay, many would otherwise hold room until their turn.
+   */
   #evictTooOld (): boolean {
     const before = this.#latest - this.#usableFor()
     const { freshUntil, count } = this.#slots
@@ -531,7 +599,10 @@ export class EntryStore<V> implements Home {
     }
   }
 
-  /** Drops a slot's shared Entry and its decoded value. For a rarely read value they are not worth the room: the values evicted for them would have to be loaded again. */
+  /**
+   * Drops a slot's shared Entry and its decoded value. For a rarely read value they are not worth the room: the values
+   * evicted for them would have to be loaded again.
+   */
   #cool (slot: number): void {
     const { reader, reads } = this.#slots
     const shared = reader[slot]
@@ -544,7 +615,10 @@ export class EntryStore<V> implements Home {
     this.#readers.delete(key)
   }
 
-  /** Drops one long unused decoded value, other than that of `kept`: decoding it again needs no load. @returns false = none of the next entries to evict has one */
+  /**
+   * Drops one long unused decoded value, other than that of `kept`: decoding it again needs no load.
+   * @returns false = none of the next entries to evict has one
+   */
   dropDecoded (kept: Entry<V>): boolean {
     // search in eviction order: a short list that is within its share may hold only entries that are read all the time
     const areNewNext = this.newExcess > 0
@@ -578,8 +652,8 @@ export class EntryStore<V> implements Home {
   }
 
   /**
-   * One page of the keys that begin with `prefix` and are fresh after `time`, starting at slot `from`. Keys that are stored between pages may be
-   * missed, or listed twice.
+   * One page of the keys that begin with `prefix` and are fresh after `time`, starting at slot `from`. Keys that are
+   * stored between pages may be missed, or listed twice.
    *
    * @returns also the slot to go on from; 0 = there are no more
    */
@@ -587,7 +661,11 @@ export class EntryStore<V> implements Home {
     const keys: string[] = []
     let units = 0
     let slot = from
-    for (const end = Math.min(this.#index.slots, from + MOST_LOOKED_AT); slot < end && keys.length < MAX_BATCH_KEYS && units < MAX_BATCH_UNITS; slot++) {
+    for (
+      const end = Math.min(this.#index.slots, from + MOST_LOOKED_AT);
+      slot < end && keys.length < MAX_BATCH_KEYS && units < MAX_BATCH_UNITS;
+      slot++
+    ) {
       if (!this.#index.has(slot) || (this.#slots.freshUntil[slot] as number) <= time) continue
       const key = this.#index.key(slot)
       if (!key.startsWith(prefix)) continue
@@ -598,10 +676,16 @@ export class EntryStore<V> implements Home {
   }
 
   /** The largest entries, and a sample of about `sample` entries. */
-  survey (largest: number, sample: number): { largest: Array<{ key: string, cost: number }>, sample: Array<{ key: string, cost: number }> } {
+  survey (
+    largest: number,
+    sample: number
+  ): { largest: Array<{ key: string; cost: number }>; sample: Array<{ key: string; cost: number }> } {
     const { cost } = this.#slots
     const slots = this.#index.slots
-    const weighed = (slot: number): { key: string, cost: number } => ({ key: this.#index.key(slot), cost: cost[slot] ?? 0 })
+    const weighed = (slot: number): { key: string; cost: number } => ({
+      key: this.#index.key(slot),
+      cost: cost[slot] ?? 0
+    })
     const top: number[] = []
     for (let slot = 0; slot < slots; slot++) {
       const least = top[largest - 1]
@@ -616,17 +700,26 @@ export class EntryStore<V> implements Home {
     return { largest: top.map(weighed), sample: some.map(weighed) }
   }
 
-  /** Yields the entries that are fresh now, most recently used first, and skips those deleted meanwhile. @param areGuests - false = only this member's own, true = only others' @param heir - skips entries that this member has received, unless a third member owns them */
+  /**
+   * Yields the entries that are fresh now, most recently used first, and skips those deleted meanwhile.
+   * @param areGuests - false = only this member's own, true = only others'
+   * @param heir - skips entries that this member has received, unless a third member owns them
+   */
   * byUse (now: number, areGuests?: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
     if (areGuests === true && this.#guests === 0) return
     const { slots, serials } = this.#freshByUse(now, areGuests, heir)
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i] as number
-      if (this.serialOf(slot) === serials[i]) yield { key: this.#index.key(slot), bytes: this.#slots.cost[slot] as number }
+      if (this.serialOf(slot) === serials[i]) {
+        yield { key: this.#index.key(slot), bytes: this.#slots.cost[slot] as number }
+      }
     }
   }
 
-  /** The slots and serials for {@link byUse}. A stopping member calls this several times, usually when its heir has everything, so it sorts only if it finds any. */
+  /**
+   * The slots and serials for {@link byUse}. A stopping member calls this several times, usually when its heir has
+   * everything, so it sorts only if it finds any.
+   */
   #freshByUse (now: number, areGuests?: boolean, heir?: string): { slots: Int32Array, serials: Uint32Array } {
     const { freshUntil, lease, serial, count } = this.#slots
     const bequeathed = heir === undefined ? new Uint32Array(0) : this.#bequeathed
@@ -634,8 +727,16 @@ export class EntryStore<V> implements Home {
     let wanted = 0
     for (let slot = 0; slot < count; slot++) {
       const guest = slot < lease.length ? lease[slot] : undefined
-      const isAtHeir = slot < bequeathed.length && bequeathed[slot] === (serial[slot] as number) + 1 && (guest === undefined || guest.peer === heir)
-      if (isAtHeir || (freshUntil[slot] as number) <= now || areGuests === (guest === undefined) || !this.#index.has(slot)) continue
+      const isAtHeir =
+        slot < bequeathed.length &&
+        bequeathed[slot] === (serial[slot] as number) + 1 &&
+        (guest === undefined || guest.peer === heir)
+      if (
+        isAtHeir ||
+        (freshUntil[slot] as number) <= now ||
+        areGuests === (guest === undefined) ||
+        !this.#index.has(slot)
+      ) { continue }
       isWanted[slot] = 1
       wanted++
     }
@@ -685,7 +786,10 @@ export class EntryStore<V> implements Home {
     return this.#bequeathed[slot] === this.serialOf(slot) + 1
   }
 
-  /** Adds the value in a slot to a batch for sending. @returns false = the batch is full; undefined = the value must be sent separately, or is gone */
+  /**
+   * Adds the value in a slot to a batch for sending.
+   * @returns false = the batch is full; undefined = the value must be sent separately, or is gone
+   */
   pack (slot: number, serial: number, now: number, into: ValuePacker): boolean | undefined {
     const { address, length, freshUntil, since, tags } = this.#slots
     const at = address[slot] as number
@@ -693,7 +797,17 @@ export class EntryStore<V> implements Home {
     const ttl = (freshUntil[slot] as number) - now
     if (this.serialOf(slot) !== serial || at === NOWHERE || keyAt === NOWHERE || ttl <= 0) return undefined
     const arena = this.#arena
-    return into.add(arena.memoryAt(keyAt), arena.offsetOf(keyAt), this.#keys.lengthOf(slot), arena.memoryAt(at), arena.offsetOf(at), length[slot] as number, ttl, Math.max(0, now - (since[slot] as number)), tags[slot] ?? NO_TAGS)
+    return into.add(
+      arena.memoryAt(keyAt),
+      arena.offsetOf(keyAt),
+      this.#keys.lengthOf(slot),
+      arena.memoryAt(at),
+      arena.offsetOf(at),
+      length[slot] as number,
+      ttl,
+      Math.max(0, now - (since[slot] as number)),
+      tags[slot] ?? NO_TAGS
+    )
   }
 
   /** Clears in bulk: deleting a million keys one by one would stop the process for a second. */
@@ -713,7 +827,9 @@ export class EntryStore<V> implements Home {
   }
 
   viewOf (slot: number): Uint8Array {
-    return this.#slots.buffer[slot] ?? this.#arena.view(this.#slots.address[slot] ?? NOWHERE, this.#slots.length[slot] ?? 0)
+    return (
+      this.#slots.buffer[slot] ?? this.#arena.view(this.#slots.address[slot] ?? NOWHERE, this.#slots.length[slot] ?? 0)
+    )
   }
 
   demandAt (slot: number): Demand {
@@ -730,12 +846,15 @@ export class EntryStore<V> implements Home {
   /** See {@link Entry.isGivenAway}. */
   #isGivenAway (slot: number): boolean {
     const { reader, buffer, address, length } = this.#slots
-    return reader[slot]?.isGivenAway === true || (address[slot] === NOWHERE && buffer[slot]?.byteLength !== length[slot])
+    return (
+      reader[slot]?.isGivenAway === true || (address[slot] === NOWHERE && buffer[slot]?.byteLength !== length[slot])
+    )
   }
 
   /**
-   * Returns an Entry for a reader. From the fourth read on the store keeps it, with its decoded value, unless room is short and the reads are far apart.
-   * Keeping it for the many rarely read values would leave garbage of several times their size.
+   * Returns an Entry for a reader. From the fourth read on the store keeps it, with its decoded value, unless room is
+   * short and the reads are far apart. Keeping it for the many rarely read values would leave garbage of several times
+   * their size.
    */
   #read (key: string, slot: number): Entry<V> {
     const { reader, buffer, reads, tags, freshUntil, lease } = this.#slots
@@ -747,7 +866,14 @@ export class EntryStore<V> implements Home {
     const read = (reads[slot] ?? 0) + 1
     reads[slot] = read
     // the store does not warn an Entry that it has not kept before freeing its value: use it in this tick, or hold() it
-    const entry = new Entry<V>(buffer[slot], tags[slot], freshUntil[slot], lease[slot], undefined, read < KEPT_FROM_READ)
+    const entry = new Entry<V>(
+      buffer[slot],
+      tags[slot],
+      freshUntil[slot],
+      lease[slot],
+      undefined,
+      read < KEPT_FROM_READ
+    )
     entry.livesIn(this, slot, this.serialOf(slot))
     if (read >= KEPT_FROM_READ) {
       put(reader, slot, entry)
@@ -758,7 +884,11 @@ export class EntryStore<V> implements Home {
 }
 
 /** Groups slots by the owner of their keys. It counts them first: growing arrays would take as long as all the rest. */
-function slotsByOwner (slots: Int32Array, places: Uint32Array, ownerAt: Fates['ownerAt']): Map<string | undefined, Int32Array> {
+function slotsByOwner (
+  slots: Int32Array,
+  places: Uint32Array,
+  ownerAt: Fates['ownerAt']
+): Map<string | undefined, Int32Array> {
   const numbers = new Map<string | undefined, number>()
   const counts: number[] = []
   // no `for` loops: V8 would optimise this function in the first one, and discard that code at the second
@@ -779,7 +909,10 @@ function slotsByOwner (slots: Int32Array, places: Uint32Array, ownerAt: Fates['o
   return new Map(Array.from(numbers, ([owner, number]) => [owner, lots[number] as Int32Array]))
 }
 
-/** Returns bytes that fill their buffer, copying if needed: encoders and the network hand out views, which keep larger buffers alive. */
+/**
+ * Returns bytes that fill their buffer, copying if needed: encoders and the network hand out views, which keep larger
+ * buffers alive.
+ */
 export function ownBytes (bytes: Uint8Array): Uint8Array {
   const own = bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
   // before Node 24, a byte stream can detach the buffer despite this
@@ -795,7 +928,10 @@ const FIRST_SLOTS = 64
 /** Lists of {@link UseOrder}. */
 const PROVEN = 0
 const NEW = 1
-/** Two uses count as one unless more values than this fraction of the store were stored between them: rendering one page asks for its values several times. */
+/**
+ * Two uses count as one unless more values than this fraction of the store were stored between them: rendering one page
+ * asks for its values several times.
+ */
 const SAME_USE = 0.1
 
 /** The fields of all entries, by slot; `T` is the object that readers get. */
@@ -824,7 +960,10 @@ export class Slots<T> {
   /** Increases each time the slot is freed, so a remembered serial shows whether its entry is gone. */
   serial = new Uint32Array(FIRST_SLOTS)
   usedAt = new Float64Array(FIRST_SLOTS)
-  /** Which list a slot is in, how often its key was used after the first time, and how often a proven one is still to be spared. */
+  /**
+   * Which list a slot is in, how often its key was used after the first time, and how often a proven one is still to be
+   * spared.
+   */
   #list = new Uint8Array(FIRST_SLOTS)
   #uses = new Uint8Array(FIRST_SLOTS)
   #chances = new Uint8Array(FIRST_SLOTS)
@@ -873,11 +1012,15 @@ export class Slots<T> {
     return this.#order.after(slot)
   }
 
-  /** The slots in use, the one used last first. A slot that was spared counts as used when the proven slot before it was. */
+  /**
+   * The slots in use, the one used last first. A slot that was spared counts as used when the proven slot before it
+   * was.
+   */
   byUse (): Int32Array {
     const slots = new Int32Array(this.#order.size)
     let [a, b] = [this.oldest(true), this.oldest(false)]
-    // this merges from the oldest on: from the other end, a spared slot with its old time would hold back all proven slots behind it
+    // this merges from the oldest on: from the other end, a spared slot with its old time would hold back all proven
+    // slots behind it
     for (let i = slots.length - 1; i >= 0; i--) {
       if (b === undefined || (a !== undefined && (this.usedAt[a] as number) <= (this.usedAt[b] as number))) {
         slots[i] = a as number
@@ -899,7 +1042,10 @@ export class Slots<T> {
     return this.#uses[slot] as number
   }
 
-  /** Allocates a slot, as the most recently used. @param uses - see {@link usesOf}; ignored in a store without new entries */
+  /**
+   * Allocates a slot, as the most recently used.
+   * @param uses - see {@link usesOf}; ignored in a store without new entries
+   */
   take (uses = 0): number {
     const list = this.#departed !== undefined && uses === 0 ? NEW : PROVEN
     const slot = this.#order.take(list)
@@ -958,12 +1104,16 @@ export class Slots<T> {
     if (this.#departed === undefined || now - before <= this.#order.size * SAME_USE) return
     this.#departed.used(this.usesOf(slot))
     this.#setUses(slot, Math.min(MOST_USES, this.usesOf(slot) + 1))
-    // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict others and rarely save a decoding
+    // the store has evicted since the last use, so restart the read count: keeping this value decoded would evict
+    // others and rarely save a decoding
     if (this.#droppedAt > before) this.reads[slot] = 0
   }
 }
 
-/** An empty array for objects. V8 takes `[]` for an array of integers, and discards the optimised code of its readers when the first object comes, as at a change of the ring. */
+/**
+ * An empty array for objects. V8 takes `[]` for an array of integers, and discards the optimised code of its readers
+ * when the first object comes, as at a change of the ring.
+ */
 function heapColumn<A> (): Array<A | undefined> {
   const column = [undefined]
   column.pop()
@@ -980,8 +1130,8 @@ function put<A> (column: Array<A | undefined>, slot: number, value: A | undefine
 // A cache of the most read entries, in front of the key index. V8 remembers the hash of a string that it has seen
 // before, so a Map finds a key of 20 letters in a fifth of the time that the index needs to hash and compare it.
 //
-// There are two Maps. When the newer one is full, the older one is dropped, and entries that are still read are added again. So nothing
-// has to track the order of use.
+// There are two Maps. When the newer one is full, the older one is dropped, and entries that are still read are added
+// again. So nothing has to track the order of use.
 
 /** Limit of each of the two Maps. */
 const MAX_ENTRIES = 16_384

@@ -47,12 +47,20 @@ export class Entry<V> {
   #shared: Uint8Array | undefined
 
   /** @param freshUntil - {@link Clock.now} */
-  constructor (bytes: Uint8Array | undefined, tags: readonly string[] = [], freshUntil = Infinity, lease?: Lease, demand?: Demand, isForOne = false) {
+  constructor (
+    bytes: Uint8Array | undefined,
+    tags: readonly string[] = [],
+    freshUntil = Infinity,
+    lease?: Lease,
+    demand?: Demand,
+    isForOne = false
+  ) {
     this.#isForOne = isForOne
     this.tags = tags
     this.freshUntil = freshUntil
     this.lease = lease
-    // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that loaded the value
+    // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
+    // loaded the value
     this.#bytes = bytes instanceof Buffer ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength) : bytes
     this.#demand = demand
   }
@@ -82,7 +90,10 @@ export class Entry<V> {
     return Math.max(0, this.freshUntil - now)
   }
 
-  /** Counts a request from another member. @returns whether the value is popular enough for that member to keep a copy */
+  /**
+   * Counts a request from another member.
+   * @returns whether the value is popular enough for that member to keep a copy
+   */
   asked (now: number): boolean {
     if (this.#home !== undefined && this.#isStored) return this.#home.asked(this.#slot, now)
     this.#demand ??= new Demand()
@@ -103,7 +114,10 @@ export class Entry<V> {
     return this.#ahead === undefined ? this.#share(codec.decode(this.#bytesFor(codec))) : this.#takeAhead(this.#ahead)
   }
 
-  /** The kept value in the common cases, which need no codec; undefined in all others. @param isOwnTop - as {@link valueWithOwnTop}, otherwise as {@link value} */
+  /**
+   * The kept value in the common cases, which need no codec; undefined in all others.
+   * @param isOwnTop - as {@link valueWithOwnTop}, otherwise as {@link value}
+   */
   ready (isOwnTop: boolean): V | undefined {
     if (this.#row !== undefined) return isOwnTop ? this.#row.copy() : undefined
     return isOwnTop && this.#shared === undefined ? this.plain : this.#decoded
@@ -127,7 +141,11 @@ export class Entry<V> {
     return value
   }
 
-  /** As {@link value}, but the reader gets its own copy of the top level; deeper parts are shared. Throws what the codec throws. @param isAnySize - false = a top level that is slow to copy is shared too */
+  /**
+   * As {@link value}, but the reader gets its own copy of the top level; deeper parts are shared. Throws what the codec
+   * throws.
+   * @param isAnySize - false = a top level that is slow to copy is shared too
+   */
   valueWithOwnTop (codec: Codec<V>, isAnySize: boolean): V {
     if (this.#isForOne) return decodedForOne(codec, this.#bytesFor(codec), isAnySize)
     if (!this.isDecoded && this.#ahead === undefined) this.readAhead(codec, 'own top')
@@ -141,10 +159,15 @@ export class Entry<V> {
 
   /** A decoded value that its reader may change. Throws what the codec throws. */
   copy (codec: Codec<V>): V {
-    return this.#ahead === undefined ? codec.decode(onlyReads(codec) ? this.view : new Uint8Array(this.view)) : this.#takeAhead(this.#ahead)
+    return this.#ahead === undefined
+      ? codec.decode(onlyReads(codec) ? this.view : new Uint8Array(this.view))
+      : this.#takeAhead(this.#ahead)
   }
 
-  /** Decodes the value for the reader who comes next. Throws what the codec throws. @param form - what that reader will ask for */
+  /**
+   * Decodes the value for the reader who comes next. Throws what the codec throws.
+   * @param form - what that reader will ask for
+   */
   readAhead (codec: Codec<V>, form: 'copy' | 'own top' | 'shared'): void {
     const decoded = form === 'copy' ? this.copy(codec) : codec.decode(this.#bytesFor(codec))
     if (form === 'own top' && isRow(decoded)) {
@@ -167,7 +190,10 @@ export class Entry<V> {
     if (this.#shared !== this.#bytes) this.#shared = undefined
   }
 
-  /** Whether a reader transferred the value's buffer to a byte stream or another thread, which empties it for all other readers. */
+  /**
+   * Whether a reader transferred the value's buffer to a byte stream or another thread, which empties it for all other
+   * readers.
+   */
   get isGivenAway (): boolean {
     return this.#shared?.length === 0
   }
@@ -186,11 +212,13 @@ export class Entry<V> {
   }
 
   /**
-   * Returns an entry that stays usable in later ticks, when the store may have freed the value: a new one if the bytes lie in the store. The store
-   * keeps sharing this entry, and would not count a copy of the bytes held in it.
+   * Returns an entry that stays usable in later ticks, when the store may have freed the value: a new one if the bytes
+   * lie in the store. The store keeps sharing this entry, and would not count a copy of the bytes held in it.
    */
   apart (): Entry<V> {
-    return this.#bytes === undefined ? new Entry<V>(this.bytes, this.tags, this.freshUntil, this.lease, this.demand) : this
+    return this.#bytes === undefined
+      ? new Entry<V>(this.bytes, this.tags, this.freshUntil, this.lease, this.demand)
+      : this
   }
 
   /** Makes the entry independent of its store. The store calls this before it drops a shared entry. */
@@ -210,13 +238,16 @@ export class Entry<V> {
   }
 
   #view (): Uint8Array {
-    if (this.#home === undefined || !this.#isStored) throw new Error('an entry that was not held was used after it had gone')
+    if (this.#home === undefined || !this.#isStored) {
+      throw new Error('an entry that was not held was used after it had gone')
+    }
     return this.#home.viewOf(this.#slot)
   }
 }
 
 /**
- * Freezes a decoded value as far as possible, and returns it with its {@link freeze size}; size undefined = it stays mutable, so only one reader may get it.
+ * Freezes a decoded value as far as possible, and returns it with its {@link freeze size}; size undefined = it stays
+ * mutable, so only one reader may get it.
  *
  * @param isMutable - the value is already known to stay mutable
  */
@@ -227,12 +258,16 @@ export function shareable<V> (value: V, isMutable = false): { value: V, size: nu
   return { value: shared, size: freeze(shared) }
 }
 
-// Callers mostly change only the top level of a value: they sort a list, or a framework adds a property. Copying only that level takes a fraction of a microsecond.
+// Callers mostly change only the top level of a value: they sort a list, or a framework adds a property. Copying only
+// that level takes a fraction of a microsecond.
 
 /** 'whole' = it cannot be copied part by part. */
 interface Top { readonly kind: 'list' | 'list with names or holes' | 'object' | 'whole', readonly isLight: boolean }
 
-/** Up to these sizes a copy takes a few microseconds at most. An object with more properties is a lookup table rather than a row. */
+/**
+ * Up to these sizes a copy takes a few microseconds at most. An object with more properties is a lookup table rather
+ * than a row.
+ */
 const LIGHT_LIST = 10_000
 const LIGHT_OBJECT = 100
 
@@ -244,7 +279,10 @@ function topOf (value: object): Top {
   return { kind: isPlainList(value, names) ? 'list' : 'list with names or holes', isLight: names.length <= LIGHT_LIST }
 }
 
-/** Decodes a value for a single reader: the top level is its own, and deeper parts are frozen as for all readers. Making a row shareable costs more than decoding it, so a row is returned as decoded. Throws what the codec throws. */
+/**
+ * Decodes a value for a single reader: the top level is its own, and deeper parts are frozen as for all readers. Making
+ * a row shareable costs more than decoding it, so a row is returned as decoded. Throws what the codec throws.
+ */
 export function decodedForOne<V> (codec: Codec<V>, bytes: Uint8Array, isAnySize = true): V {
   const value = codec.decode(bytes)
   if (typeof value !== 'object' || ArrayBuffer.isView(value) || isRow(value)) return value
@@ -267,7 +305,10 @@ function isRow (value: unknown): boolean {
 
 const NO_NAMES: readonly string[] = []
 
-/** A decoded row that readers get copies of. No reader sees the row itself, so it needs neither freezing nor getters for its Dates, which take ten times as long as to decode it. */
+/**
+ * A decoded row that readers get copies of. No reader sees the row itself, so it needs neither freezing nor getters for
+ * its Dates, which take ten times as long as to decode it.
+ */
 class Row<V> {
   /** As {@link freeze} measures it. */
   readonly size: number
@@ -349,7 +390,9 @@ function decodedCost (size: number): number {
 
 /** A request counts half after this many milliseconds. This and the threshold were chosen by bench/popular.ts. */
 export const DEMAND_HALF_LIFE = 60_000
-/** A value is popular from this count on: two requests within nine seconds reach it, and so do three about 48 s apart. */
+/**
+ * A value is popular from this count on: two requests within nine seconds reach it, and so do three about 48 s apart.
+ */
 export const POPULAR_FROM = 1.9
 
 /** The count after one more request, `ms` milliseconds after the previous request. */
@@ -402,8 +445,9 @@ const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParam
  * without names; a number nothing beyond its slot, or NUMBER_BYTES; a typed array VIEW_BYTES and its length.
  *
  * @returns about how many bytes it takes, or undefined if somebody could still change it. Dates, Sets, Maps, URLs
- * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and code that throws an Error may add to it. Typed arrays cannot be frozen
- * either, but count as frozen: copying them for each reader would cost too much.
+ * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and code that throws an Error
+ * may add to it. Typed arrays cannot be frozen either, but count as frozen: copying them for each reader would cost too
+ * much.
  */
 export function freeze (value: unknown): number | undefined {
   return walk(value, undefined)
@@ -456,17 +500,23 @@ function getterOf (name: string): PropertyDescriptor | undefined {
 }
 
 /** Makes `console.log` show Dates instead of getters. */
-const SHOWN: PropertyDescriptor = { value (this: object) { return Array.isArray(this) ? [...this as unknown[]] : { ...this } } }
+const SHOWN: PropertyDescriptor = {
+  value (this: object) {
+    return Array.isArray(this) ? [...(this as unknown[])] : { ...this }
+  }
+}
 
 /**
- * Makes a value that contains Dates shareable. A Date cannot be frozen, so each is replaced by a getter that returns a new Date
- * on every read. Copying a hundred rows for each reader would take a hundred times as long as a get.
+ * Makes a value that contains Dates shareable. A Date cannot be frozen, so each is replaced by a getter that returns a
+ * new Date on every read. Copying a hundred rows for each reader would take a hundred times as long as a get.
  *
  * @returns the replacement for the value: objects and arrays are new, the rest is unchanged
  */
 export function shareDates (value: unknown, seen = new Map<unknown, unknown>()): unknown {
   const isArray = Array.isArray(value)
-  if (!isArray && (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype)) return value
+  if (!isArray && (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype)) {
+    return value
+  }
   const known = seen.get(value)
   if (known !== undefined) return known
   const parts = value as Record<string, unknown>
@@ -485,8 +535,9 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
     } else {
       const value = shareDates(part, seen)
       // assigning to `__proto__` would set the prototype
-      if (name === '__proto__') Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })
-      else shared[name] = value
+      if (name === '__proto__') {
+        Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })
+      } else shared[name] = value
     }
   }
   return hasDates ? Object.defineProperties(shared, { [TIMES]: { value: times }, [inspect.custom]: SHOWN }) : shared

@@ -1,4 +1,5 @@
-// A member's own values of one group, while it sends them to the heir that will take its place. Batches are written straight from the arena: an object per value would cost more than sending it.
+// A member's own values of one group, while it sends them to the heir that will take its place. Batches are written
+// straight from the arena: an object per value would cost more than sending it.
 
 import type { Memory } from './arena.js'
 
@@ -9,7 +10,17 @@ export interface ValuePacker {
    *
    * @returns false = the message is full; undefined = the packer cannot write this key, or so many tags
    */
-  add (keys: Memory, keyAt: number, keyLength: number, values: Memory, at: number, length: number, ttl: number, age: number, tags: readonly string[]): boolean | undefined
+  add(
+    keys: Memory,
+    keyAt: number,
+    keyLength: number,
+    values: Memory,
+    at: number,
+    length: number,
+    ttl: number,
+    age: number,
+    tags: readonly string[]
+  ): boolean | undefined
 }
 
 interface Store {
@@ -62,7 +73,10 @@ export class Estate {
     return this.#store.pack(this.#slots[place] as number, this.#serials[place] as number, now, into)
   }
 
-  /** Records that the heir has received a batch, except the positions in `refused`. @returns how many values it took, and their cost here */
+  /**
+   * Records that the heir has received a batch, except the positions in `refused`.
+   * @returns how many values it took, and their cost here
+   */
   given (places: readonly number[], refused: readonly number[]): { count: number, bytes: number } {
     const missing = new Set(refused)
     let [count, bytes] = [0, 0]

@@ -1,5 +1,6 @@
-// One member's values of one group: its own, and "guests", which other members own. Each guest is under a lease, and the member's own values have none: see
-// lease.ts. All are stored, removed and reassigned in the same way. They lie in several stores, because some are evicted before others:
+// One member's values of one group: its own, and "guests", which other members own. Each guest is under a lease, and
+// the member's own values have none: see lease.ts. All are stored, removed and reassigned in the same way. They lie in
+// several stores, because some are evicted before others:
 //
 //   handed over   values that their new owner has received from here               evicted first
 //   seconds       second copies of values that this member will own if their owner dies
@@ -23,7 +24,10 @@ import type { Bond, Fate, Lease, NewRing } from './lease.js'
 
 export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   clock: Clock
-  /** true = each reader gets its own decoded value; 'top' = its own top level of a shared value; 'light top' = as 'top', but only if that copy is cheap. */
+  /**
+   * true = each reader gets its own decoded value; 'top' = its own top level of a shared value; 'light top' = as 'top',
+   * but only if that copy is cheap.
+   */
   clone?: Clone
   /** Applies to values that come with {@link UNSET_TTL}. @default Infinity */
   ttl?: number
@@ -64,7 +68,10 @@ export interface KeepInPlace extends KeepUnder {
 const FIRST_TO_GO = 2 ** 52
 /** As in groupcache: above the limit the hot cache gives way once it is larger than this part of the main cache. */
 const HOT_SHARE = 1 / 8
-/** A value is "dear" if its load took DEAR times the group's average over about LOADS_COMPARED loads, and more than MIN_DEAR. */
+/**
+ * A value is "dear" if its load took DEAR times the group's average over about LOADS_COMPARED loads, and more than
+ * MIN_DEAR.
+ */
 const DEAR = 4
 const LOADS_COMPARED = 1_000
 /** Milliseconds. */
@@ -155,7 +162,15 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #makeHot (): EntryStore<V> {
-    return new EntryStore({ arena: this.#arena, time: this.#time, onBytes: this.#onBytes, maxItems: this.#mostHot, onEvict: () => { this.evictions++ } })
+    return new EntryStore({
+      arena: this.#arena,
+      time: this.#time,
+      onBytes: this.#onBytes,
+      maxItems: this.#mostHot,
+      onEvict: () => {
+        this.evictions++
+      }
+    })
   }
 
   /** Applies new settings. This member's own values stay; hot copies are dropped. */
@@ -178,7 +193,14 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #listStores (): void {
-    this.#stores = [this.#handedOver, this.#seconds, this.#heirlooms, ...this.#hot === undefined ? [] : [this.#hot], this.#standIns, this.#main]
+    this.#stores = [
+      this.#handedOver,
+      this.#seconds,
+      this.#heirlooms,
+      ...(this.#hot === undefined ? [] : [this.#hot]),
+      this.#standIns,
+      this.#main
+    ]
   }
 
   /** For tests: makes all values `ms` older. */
@@ -199,11 +221,16 @@ export class GroupMemory<V> implements Tenant {
 
   /** This group's part of the node's limit, in proportion to what it holds now, and at most its own limit. */
   get share (): number {
-    return this.#node === undefined ? this.#maxBytes : Math.min(this.#maxBytes, this.#node.maxBytes * this.allBytes / Math.max(1, this.#node.bytes))
+    return this.#node === undefined
+      ? this.#maxBytes
+      : Math.min(this.#maxBytes, (this.#node.maxBytes * this.allBytes) / Math.max(1, this.#node.bytes))
   }
 
   get isFull (): boolean {
-    return this.allBytes > NEARLY * this.#maxBytes || (this.#node !== undefined && this.#node.bytes > NEARLY * this.#node.maxBytes)
+    return (
+      this.allBytes > NEARLY * this.#maxBytes ||
+      (this.#node !== undefined && this.#node.bytes > NEARLY * this.#node.maxBytes)
+    )
   }
 
   get allBytes (): number {
@@ -223,7 +250,11 @@ export class GroupMemory<V> implements Tenant {
     const spare = this.#spare
     if (spare.items > 0) return Math.min(spare.nextUse(true), spare.nextUse(false)) - FIRST_TO_GO
     if (going === 'new') return this.#main.nextUse(true)
-    return Math.min(going === 'copies' ? Infinity : this.#main.nextUse(false), this.#hot?.oldestUse ?? Infinity, this.#standIns.oldestUse)
+    return Math.min(
+      going === 'copies' ? Infinity : this.#main.nextUse(false),
+      this.#hot?.oldestUse ?? Infinity,
+      this.#standIns.oldestUse
+    )
   }
 
   evictNext (going: Going): void {
@@ -267,14 +298,27 @@ export class GroupMemory<V> implements Tenant {
   /** {@link owned} or else {@link stale}, with one look-up. */
   ownedOrStale (key: string, now: number): Entry<V> | undefined {
     const entry = this.#ownedOfAnyAge(key)
-    return entry !== undefined && (now < entry.freshUntil || now < entry.freshUntil + this.#staleTimes.whileRevalidate(entry)) ? entry : undefined
+    return entry !== undefined &&
+      (now < entry.freshUntil || now < entry.freshUntil + this.#staleTimes.whileRevalidate(entry))
+      ? entry
+      : undefined
   }
 
-  /** Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without creating an entry. @param isOwner - the asker owns the key now @returns whether there is a value and `found` accepted it */
+  /**
+   * Adds a fresh value that this member owns, or owned until the ring changed, to an answer for another member, without
+   * creating an entry.
+   * @param isOwner - the asker owns the key now
+   * @returns whether there is a value and `found` accepted it
+   */
   answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
     if (now < this.#standing.leasedFrom && !isOwner) return false
-    return this.#main.answer(keys, index, now, found, isOwner) || this.#handedOver.answer(keys, index, now, found, isOwner) ||
-      (isOwner && now < (this.#seconds.leaseOf(keys.at(index) as string)?.toldUntil ?? -Infinity) && this.#seconds.answer(keys, index, now, found, isOwner))
+    return (
+      this.#main.answer(keys, index, now, found, isOwner) ||
+      this.#handedOver.answer(keys, index, now, found, isOwner) ||
+      (isOwner &&
+        now < (this.#seconds.leaseOf(keys.at(index) as string)?.toldUntil ?? -Infinity) &&
+        this.#seconds.answer(keys, index, now, found, isOwner))
+    )
   }
 
   /** Decodes a value that is not stored. Throws what the codec throws. */
@@ -296,10 +340,14 @@ export class GroupMemory<V> implements Tenant {
   /** This member's own value if it is stale, however old, and its load time: for the caller that renews it. */
   outdated (key: string, now: number): { entry: Entry<V>, since: number } | undefined {
     const entry = this.#main.get(key)
-    return entry === undefined || entry.lease !== undefined || entry.isFresh(now) ? undefined : { entry, since: this.#main.sinceOf(key) as number }
+    return entry === undefined || entry.lease !== undefined || entry.isFresh(now)
+      ? undefined
+      : { entry, since: this.#main.sinceOf(key) as number }
   }
 
-  /** A fresh guest that may be served: a hot copy, a stand-in, or a value that this member owned until the ring changed. */
+  /**
+   * A fresh guest that may be served: a hot copy, a stand-in, or a value that this member owned until the ring changed.
+   */
   copy (key: string, now: number): Entry<V> | undefined {
     if (now < this.#standing.leasedFrom) return undefined
     const copy = freshIn(this.#hot, key, now) ?? freshIn(this.#standIns, key, now)
@@ -308,7 +356,10 @@ export class GroupMemory<V> implements Tenant {
     return moved?.lease !== undefined && moved.isFresh(now) ? moved : undefined
   }
 
-  /** A fresh value that this member owns, or owned until the ring changed, to give to its present owner. Leases are ignored. */
+  /**
+   * A fresh value that this member owns, or owned until the ring changed, to give to its present owner. Leases are
+   * ignored.
+   */
   forOwner (key: string, now: number): Entry<V> | undefined {
     const entry = this.#main.get(key) ?? this.#handedOver.get(key)
     if (entry === undefined || now < entry.freshUntil) return entry
@@ -318,15 +369,22 @@ export class GroupMemory<V> implements Tenant {
   }
 
   /**
-   * A fresh second copy, or a value that waits for its new owner, unless the owner may have removed it without telling this member.
+   * A fresh second copy, or a value that waits for its new owner, unless the owner may have removed it without telling
+   * this member.
    *
    * @param owner - undefined = any owner
    * @param isTold - the other members have just reported all removals since {@link knownUntil}
    */
-  second (key: string, now: number, { owner, isTold = false }: { owner?: string | undefined, isTold?: boolean } = {}): Entry<V> | undefined {
+  second (
+    key: string,
+    now: number,
+    { owner, isTold = false }: { owner?: string | undefined; isTold?: boolean } = {}
+  ): Entry<V> | undefined {
     const store = this.#storeOfGuest(key, owner)
     const found = isTold || now < (store?.leaseOf(key)?.toldUntil ?? -Infinity) ? store?.look(key) : undefined
-    return found === undefined || now >= found.freshUntil ? undefined : new Entry<V>(ownBytes(found.bytes), found.tags, found.freshUntil)
+    return found === undefined || now >= found.freshUntil
+      ? undefined
+      : new Entry<V>(ownBytes(found.bytes), found.tags, found.freshUntil)
   }
 
   /** {@link Lease.knownUntil} of the value that {@link second} would return. −Infinity = there is none. */
@@ -387,7 +445,9 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #valueOf (entry: Entry<V>): V {
-    return this.#ownTops === 'none' ? entry.value(this.#codec) : entry.valueWithOwnTop(this.#codec, this.#ownTops === 'all')
+    return this.#ownTops === 'none'
+      ? entry.value(this.#codec)
+      : entry.valueWithOwnTop(this.#codec, this.#ownTops === 'all')
   }
 
   /** How old the value of a key is, and for how long it is fresh, where this member owns it. */
@@ -427,7 +487,9 @@ export class GroupMemory<V> implements Tenant {
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, undefined, this.#main.demandOf(key))
     if (!keep) return entry
     this.remove(key)
-    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) this.#store(this.#main, key, entry, now - (content.age ?? 0), this.#noteIfDear(content.took))
+    if (content.ttl > 0 || this.#staleTimes.longest(entry) > 0) {
+      this.#store(this.#main, key, entry, now - (content.age ?? 0), this.#noteIfDear(content.took))
+    }
     this.#onOwned?.(key)
     return entry
   }
@@ -444,11 +506,21 @@ export class GroupMemory<V> implements Tenant {
     return this.#storeUnder(new StandInLease(owner, this.#clock.now()), store, key, content, Infinity)
   }
 
-  #storeUnder (lease: Lease | undefined, store: EntryStore<V> | undefined, key: string, content: Content, maxTtl: number): Entry<V> {
+  #storeUnder (
+    lease: Lease | undefined,
+    store: EntryStore<V> | undefined,
+    key: string,
+    content: Content,
+    maxTtl: number
+  ): Entry<V> {
     // a value that is not stored and never expires needs no clock read
-    if (store === undefined && content.ttl === Infinity) return new Entry<V>(content.bytes, content.tags, Infinity, lease)
+    if (store === undefined && content.ttl === Infinity) {
+      return new Entry<V>(content.bytes, content.tags, Infinity, lease)
+    }
     const now = this.#clock.now()
-    if (store === undefined || content.ttl <= 0 || lease?.isRunning(now) === false) return new Entry<V>(content.bytes, content.tags, now + content.ttl, lease)
+    if (store === undefined || content.ttl <= 0 || lease?.isRunning(now) === false) {
+      return new Entry<V>(content.bytes, content.tags, now + content.ttl, lease)
+    }
     const freshUntil = now + Math.min(maxTtl, this.#ttlOf(content))
     const entry = new Entry<V>(content.bytes, content.tags, freshUntil, lease)
     lease?.need(freshUntil)
@@ -473,10 +545,16 @@ export class GroupMemory<V> implements Tenant {
   toSend (key: string): SentValue | undefined {
     const now = this.#clock.now()
     const found = this.#main.look(key)
-    return found === undefined || now >= found.freshUntil ? undefined : { key, bytes: found.bytes, tags: found.tags, ttl: found.freshUntil - now, age: Math.max(0, now - found.since) }
+    return found === undefined || now >= found.freshUntil
+      ? undefined
+      : { key, bytes: found.bytes, tags: found.tags, ttl: found.freshUntil - now, age: Math.max(0, now - found.since) }
   }
 
-  /** Keys of fresh values, most recently used first; `bytes` is the entry's whole cost. @param isMoved - list values that wait for new owners, otherwise this member's own @param heir - see {@link estate}: skips values that the heir has received and now owns */
+  /**
+   * Keys of fresh values, most recently used first; `bytes` is the entry's whole cost.
+   * @param isMoved - list values that wait for new owners, otherwise this member's own
+   * @param heir - see {@link estate}: skips values that the heir has received and now owns
+   */
   keys (isMoved: boolean, heir?: string): Generator<{ key: string, bytes: number }> {
     return this.#main.byUse(this.#clock.now(), isMoved, heir)
   }
@@ -498,7 +576,9 @@ export class GroupMemory<V> implements Tenant {
 
   /** Keys of all fresh values in main, most recently used first. */
   * left (): Generator<{ key: string }> {
-    for (const { key } of this.#main.byUse(this.#clock.now())) if (this.#clock.now() < (this.#main.look(key)?.freshUntil ?? -Infinity)) yield { key }
+    for (const { key } of this.#main.byUse(this.#clock.now())) {
+      if (this.#clock.now() < (this.#main.look(key)?.freshUntil ?? -Infinity)) yield { key }
+    }
   }
 
   /** Number of values that wait for their new owners; some may be stale by now. */
@@ -511,7 +591,10 @@ export class GroupMemory<V> implements Tenant {
     this.#main.countGuests(this.#clock.now(), counts)
   }
 
-  /** Ring positions of the fresh values that wait here for `owner`, or that it has already taken: a member that has just joined may have to drop what it has. */
+  /**
+   * Ring positions of the fresh values that wait here for `owner`, or that it has already taken: a member that has just
+   * joined may have to drop what it has.
+   */
   movedTo (owner: string): number[] {
     const places: number[] = []
     for (const store of [this.#main, this.#handedOver]) store.addPlacesOf(owner, this.#clock.now(), places)
@@ -523,7 +606,12 @@ export class GroupMemory<V> implements Tenant {
     return this.#main.hasFreshGuest(this.#clock.now())
   }
 
-  /** Records that a key's new owner has its value. The value stays here for members that have not heard of the change, or still ask the former owner. @param isForLong - this member is not stopping @returns the bytes that the value took in main */
+  /**
+   * Records that a key's new owner has its value. The value stays here for members that have not heard of the change,
+   * or still ask the former owner.
+   * @param isForLong - this member is not stopping
+   * @returns the bytes that the value took in main
+   */
   handedOver (key: string, isForLong: boolean): number {
     if (!isForLong) return this.#main.costOf(key)
     if (!this.isMoved(key)) return 0
@@ -540,7 +628,10 @@ export class GroupMemory<V> implements Tenant {
     this.#handedOver.clear()
   }
 
-  /** Stores a second copy of another member's value, if it fits without evicting values that this member serves. @param isHeir - this member will take the sender's place */
+  /**
+   * Stores a second copy of another member's value, if it fits without evicting values that this member serves.
+   * @param isHeir - this member will take the sender's place
+   */
   storeSecond ({ key, bytes, tags, ttl, age }: SentValue, bond: Bond, isHeir = false): void {
     const store = isHeir ? this.#heirlooms : this.#seconds
     store.delete(key)
@@ -591,7 +682,10 @@ export class GroupMemory<V> implements Tenant {
 
   // ---- changes of the ring ----
 
-  /** Call at every change of the ring. Each guest's lease decides its fate. Values that this member no longer owns wait for their new owner. */
+  /**
+   * Call at every change of the ring. Each guest's lease decides its fate. Values that this member no longer owns wait
+   * for their new owner.
+   */
   reassign (ring: NewRing): void {
     const now = this.#clock.now()
     let hasInherited = false
@@ -602,14 +696,20 @@ export class GroupMemory<V> implements Tenant {
       if (ofLease === undefined) fates.set(lease, ofLease = new Map<string | undefined, Fate>())
       let fate = ofLease.get(owner)
       if (fate === undefined) {
-        fate = lease !== undefined ? lease.fate(owner, ring, now) : owner === ring.self ? 'own' : new MovedLease(owner, ring, now, !hasInherited)
+        fate =
+          lease !== undefined
+            ? lease.fate(owner, ring, now)
+            : owner === ring.self
+              ? 'own'
+              : new MovedLease(owner, ring, now, !hasInherited)
         ofLease.set(owner, fate)
       }
       return fate
     }
     this.#fates = fates
     const byPlace: Fates = { ofAll: () => undefined, ownerAt: ring.ownerAt, of: fateOf }
-    // hot copies come only from a key's owner, and only the ring makes a value this member's own: so in hot and main the lease tells the former owner
+    // hot copies come only from a key's owner, and only the ring makes a value this member's own: so in hot and main
+    // the lease tells the former owner
     const byOwner: Fates = {
       ...byPlace,
       ofAll: lease => {
@@ -618,10 +718,15 @@ export class GroupMemory<V> implements Tenant {
       }
     }
     // an heirloom's fate is the same for every owner but its sender, which owns nothing once it has an heir
-    hasInherited = this.#inherit({ ...byOwner, ofAll: lease => ring.heirs.get(lease?.peer ?? '') === ring.self ? byOwner.ofAll(lease) : undefined })
+    hasInherited = this.#inherit({
+      ...byOwner,
+      ofAll: lease => (ring.heirs.get(lease?.peer ?? '') === ring.self ? byOwner.ofAll(lease) : undefined)
+    })
     // main comes last: what this member inherits may have yet another owner
     for (const store of this.#stores) {
-      const inherited = store.reassign(store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace)
+      const inherited = store.reassign(
+        store === this.#hot || (store === this.#main && !hasInherited) ? byOwner : byPlace
+      )
       for (const slots of inherited) this.#main.inherit(store, slots, now, this.#onOwned)
       hasInherited ||= inherited.length > 0
     }
@@ -638,13 +743,21 @@ export class GroupMemory<V> implements Tenant {
     return true
   }
 
-  /** Call after making contact with a new owner. The leases of its values pick up that contact, so they may be served while it lasts. */
+  /**
+   * Call after making contact with a new owner. The leases of its values pick up that contact, so they may be served
+   * while it lasts.
+   */
   inTouch (): void {
     const now = this.#clock.now()
-    for (const ofLease of this.#fates.values()) for (const fate of ofLease.values()) if (typeof fate === 'object') fate.isRunning(now)
+    for (const ofLease of this.#fates.values()) {
+      for (const fate of ofLease.values()) if (typeof fate === 'object') fate.isRunning(now)
+    }
   }
 
-  /** Drops moved values once the ring has been stable for so long that nobody will fetch them. @param isSecond - whether this member should have the second copy of a key */
+  /**
+   * Drops moved values once the ring has been stable for so long that nobody will fetch them.
+   * @param isSecond - whether this member should have the second copy of a key
+   */
   endTakeOver (isSecond: (key: string) => boolean): void {
     this.#handedOver.clear()
     this.#fates = new Map()
@@ -685,7 +798,10 @@ export class GroupMemory<V> implements Tenant {
 
   /** Makes room for a decoded value, or drops it if it would evict all other values. */
   #keepDecoded (store: EntryStore<V>, key: string, entry: Entry<V>): void {
-    const room = store === this.#main ? this.capacity * (1 - HOT_SHARE) : Math.max(this.#maxBytes - this.bytes, this.bytes * HOT_SHARE)
+    const room =
+      store === this.#main
+        ? this.capacity * (1 - HOT_SHARE)
+        : Math.max(this.#maxBytes - this.bytes, this.bytes * HOT_SHARE)
     if (entry.cost(key) > room) {
       entry.dropDecoded()
       store.recount(key, entry)
@@ -693,7 +809,10 @@ export class GroupMemory<V> implements Tenant {
     this.#makeRoom(0, entry)
   }
 
-  /** @param decoded - the entry whose decoded value needs the room. Other decoded values are then dropped before entries, which would have to be loaded again */
+  /**
+   * @param decoded - the entry whose decoded value needs the room. Other decoded values are then dropped before
+   * entries, which would have to be loaded again
+   */
   #makeRoom (bytes: number, decoded?: Entry<V>): void {
     while (this.allBytes + bytes > this.#maxBytes) {
       if (this.#dropSpare()) continue
@@ -734,7 +853,8 @@ export interface SentValue extends Readonly<Content> {
   readonly age: number
 }
 
-// How long after its ttl a value may be served. The group's options give one time for all values, or a function of the value.
+// How long after its ttl a value may be served. The group's options give one time for all values, or a function of the
+// value.
 
 export interface StaleTimesInit<V> {
   codec: Codec<V>
@@ -754,7 +874,9 @@ export class StaleTimes<V> {
   constructor (init: StaleTimesInit<V>) {
     this.#init = init
     this.isNone = init.staleWhileRevalidate === 0 && init.staleIfError === 0
-    this.most = Math.max(...[init.staleWhileRevalidate, init.staleIfError].map(option => typeof option === 'number' ? option : Infinity))
+    this.most = Math.max(
+      ...[init.staleWhileRevalidate, init.staleIfError].map(option => (typeof option === 'number' ? option : Infinity))
+    )
   }
 
   whileRevalidate (entry: Entry<V>): number {

@@ -1,5 +1,5 @@
-// A member keeps a guest, a value that another member owns, under a lease. The lease says until when the value may be served, and what happens to it when its key gets another
-// owner. A value without a lease is this member's own.
+// A member keeps a guest, a value that another member owns, under a lease. The lease says until when the value may be
+// served, and what happens to it when its key gets another owner. A value without a lease is this member's own.
 //
 //   Lease         hot copies, and values loaded in the owner's place: need contact with the owner
 //   HandedLease   such copies, after the key got another owner: need contact with both owners
@@ -9,7 +9,10 @@
 
 import { LEASE, STAND_IN_TTL } from '../util/constants.js'
 
-/** What happens to a value when the ring changes: it is kept under the given lease, becomes this member's own, or is dropped. */
+/**
+ * What happens to a value when the ring changes: it is kept under the given lease, becomes this member's own, or is
+ * dropped.
+ */
 export type Fate = Lease | 'own' | 'gone'
 
 /**
@@ -49,7 +52,10 @@ export class Lease {
     if (until > this.neededUntil) this.neededUntil = until
   }
 
-  /** Until this {@link Clock.now}, the peer finishes no removal without this member's confirmation, even if the contact ended earlier. */
+  /**
+   * Until this {@link Clock.now}, the peer finishes no removal without this member's confirmation, even if the contact
+   * ended earlier.
+   */
   get toldUntil (): number {
     return Math.max(this.until, this.#promisedUntil)
   }
@@ -71,7 +77,10 @@ export class Lease {
   }
 }
 
-/** Lease of values that were loaded because their owner is dead. Nothing renews it. If this member inherits the key, it keeps the value: nobody else can have removed it. */
+/**
+ * Lease of values that were loaded because their owner is dead. Nothing renews it. If this member inherits the key, it
+ * keeps the value: nobody else can have removed it.
+ */
 export class StandInLease extends Lease {
   constructor (owner: string, now: number) {
     super(owner, now + STAND_IN_TTL)
@@ -84,14 +93,16 @@ export class StandInLease extends Lease {
 }
 
 /**
- * An owner that cannot tell a member of a removal waits for one lease, counted from the last change of its ring. Half of that is allowed for news of the change to travel.
- * So a contact that begins within this time begins before the owner can have finished a removal without telling this member.
+ * An owner that cannot tell a member of a removal waits for one lease, counted from the last change of its ring. Half
+ * of that is allowed for news of the change to travel. So a contact that begins within this time begins before the
+ * owner can have finished a removal without telling this member.
  */
 const UNHEARD = LEASE / 2
 
 /**
- * Milliseconds after a change of the ring for which values are served while this member waits for their new owner's first answer. A process that has just started takes a tenth of a second to
- * answer, and every `getMany` would wait for it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
+ * Milliseconds after a change of the ring for which values are served while this member waits for their new owner's
+ * first answer. A process that has just started takes a tenth of a second to answer, and every `getMany` would wait for
+ * it. To the other members this is as if news of the change had come that much later; see {@link UNHEARD}.
  */
 export const CONTACT_EXPECTED = 500
 
@@ -115,13 +126,17 @@ class NewOwnerContact {
   }
 
   isRunningOrExpected (now: number): boolean {
-    return this.isRunning(now) || (this.lease === undefined && now - this.#changedAt < CONTACT_EXPECTED && this.#ring.isSought(this.#owner))
+    return (
+      this.isRunning(now) ||
+      (this.lease === undefined && now - this.#changedAt < CONTACT_EXPECTED && this.#ring.isSought(this.#owner))
+    )
   }
 }
 
 /**
- * Lease of values that this member owned until the ring changed. They wait for their new owner. Meanwhile they may be served like copies, if contact with the new owner has
- * lasted since the change, so that this member cannot have missed a removal.
+ * Lease of values that this member owned until the ring changed. They wait for their new owner. Meanwhile they may be
+ * served like copies, if contact with the new owner has lasted since the change, so that this member cannot have missed
+ * a removal.
  */
 export class MovedLease extends Lease {
   readonly #changedAt: number
@@ -130,8 +145,8 @@ export class MovedLease extends Lease {
 
   /**
    * @param owner - undefined = nobody owns them
-   * @param wereOwn - this member owned the values until now. Others are not served before contact: 1. this member is cut off from their last owner; 2. the key
-   * moves on; 3. that owner has waited out its lease, and finishes a removal
+   * @param wereOwn - this member owned the values until now. Others are not served before contact: 1. this member is
+   * cut off from their last owner; 2. the key moves on; 3. that owner has waited out its lease, and finishes a removal
    */
   constructor (owner: string | undefined, ring: NewRing, now: number, wereOwn = false) {
     super(owner ?? NOBODY, -Infinity)
@@ -158,9 +173,11 @@ export class MovedLease extends Lease {
   }
 
   /**
-   * If a key returns to this member, it keeps the value only if it was told of all removals meanwhile: another member may have loaded and removed it. The value is also dropped if the last owner may have removed it
-   * unnoticed: 1. B owns the key; 2. it is removed, and B cannot tell this member; 3. C owns it, and would take the old value over from here. If B has died, as one of many on a machine, the
-   * other members know what it removed, and the value stays unless they report its removal.
+   * If a key returns to this member, it keeps the value only if it was told of all removals meanwhile: another member
+   * may have loaded and removed it. The value is also dropped if the last owner may have removed it unnoticed: 1. B
+   * owns the key; 2. it is removed, and B cannot tell this member; 3. C owns it, and would take the old value over from
+   * here. If B has died, as one of many on a machine, the other members know what it removed, and the value stays
+   * unless they report its removal.
    */
   override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if ((owner ?? NOBODY) === this.peer) return this
@@ -176,12 +193,16 @@ export class MovedLease extends Lease {
 const NOBODY = ''
 
 /**
- * Lease of the second copies of one owner's values. It spans successive contacts with the owner. Before a new contact counts, this member asks the owner what was
- * removed since the previous one. A bond never allows serving: a get takes a second copy only when it cannot ask the owner, and goes by `toldUntil` (read/second-copies.ts).
+ * Lease of the second copies of one owner's values. It spans successive contacts with the owner. Before a new contact
+ * counts, this member asks the owner what was removed since the previous one. A bond never allows serving: a get takes
+ * a second copy only when it cannot ask the owner, and goes by `toldUntil` (read/second-copies.ts).
  */
 export class Bond extends Lease {
   under: Lease
-  /** Set once the owner is gone: true = the other members have reported all its removals; false = the copies cannot be trusted; undefined = not known yet. */
+  /**
+   * Set once the owner is gone: true = the other members have reported all its removals; false = the copies cannot be
+   * trusted; undefined = not known yet.
+   */
   isSafe: boolean | undefined
 
   constructor (under: Lease) {
@@ -194,8 +215,9 @@ export class Bond extends Lease {
   }
 
   /**
-   * When the owner loses a key, the second copy becomes this member's own, whoever owns the key now, as if this member had owned it for a moment. If another member owns it, the value then waits under a MovedLease. The new owner normally
-   * gets the value from the former owner, unless that one dies first.
+   * When the owner loses a key, the second copy becomes this member's own, whoever owns the key now, as if this member
+   * had owned it for a moment. If another member owns it, the value then waits under a MovedLease. The new owner
+   * normally gets the value from the former owner, unless that one dies first.
    */
   override fate (owner: string | undefined, ring: NewRing, now: number): Fate {
     if (owner === this.peer) return this
@@ -212,7 +234,10 @@ export interface NewRing {
   readonly members: readonly string[]
   /** @param place - a position on the ring: the hash32 of a key */
   readonly ownerAt: (place: number) => string | undefined
-  /** Maps a member to the one member that now owns all keys it has owned since the last reassignment. Missing = its keys may have gone to several. */
+  /**
+   * Maps a member to the one member that now owns all keys it has owned since the last reassignment. Missing = its keys
+   * may have gone to several.
+   */
   readonly heirs: ReadonlyMap<string, string>
   /** This member's present lease from another member, if any. */
   lease (id: string): Lease | undefined
@@ -228,34 +253,51 @@ export interface NewRing {
 const MAX_EARLIER = 4
 
 /**
- * Lease of copies whose keys got another owner. Two members can remove them now: the new owner, and the former one, which may not have heard of the change. So this member needs
- * contact with both, or with the new owner alone once the former one has left.
+ * Lease of copies whose keys got another owner. Two members can remove them now: the new owner, and the former one,
+ * which may not have heard of the change. So this member needs contact with both, or with the new owner alone once the
+ * former one has left.
  *
- * This also holds for an owner that was killed, although contact with it ends before the ring changes: 1. the owner dies; 2. it is off the ring while it would still have had to wait
- * for this member, so it has finished no removal unnoticed; 3. the new owner, which this member is in contact with by then, tells it of later removals. Otherwise all members would fetch all their hot keys of that owner again at once.
+ * This also holds for an owner that was killed, although contact with it ends before the ring changes: 1. the owner
+ * dies; 2. it is off the ring while it would still have had to wait for this member, so it has finished no removal
+ * unnoticed; 3. the new owner, which this member is in contact with by then, tells it of later removals. Otherwise all
+ * members would fetch all their hot keys of that owner again at once.
  */
 class HandedLease extends Lease {
   readonly #ring: NewRing
   readonly #present: NewOwnerContact
   #earlier: readonly Lease[]
 
-  /** @param earlier - the copies' lease until now @returns undefined if this member could miss a removal of the copies */
+  /**
+   * @param earlier - the copies' lease until now
+   * @returns undefined if this member could miss a removal of the copies
+   */
   static to (owner: string | undefined, earlier: Lease, ring: NewRing, now: number): Lease | undefined {
     if (owner === undefined) return undefined
     const before = earlier instanceof HandedLease ? earlier.#all : [earlier]
     const isOrphan = !earlier.isRunning(now)
-    // a copy says neither how old its value is nor how long the owner would have kept it, so the new owner loads its own
-    if (isOrphan && (owner === ring.self || ring.lease(owner)?.isRunning(now) !== true || !HandedLease.#outlives(earlier, before, ring, now))) return undefined
+    // a copy says neither how old its value is nor how long the owner would have kept it, so the new owner loads its
+    // own
+    if (
+      isOrphan &&
+      (owner === ring.self ||
+        ring.lease(owner)?.isRunning(now) !== true ||
+        !HandedLease.#outlives(earlier, before, ring, now))
+    ) { return undefined }
     const lease = new HandedLease(owner, isOrphan ? before.filter(lease => lease.isRunning(now)) : before, ring, now)
     if (lease.#earlier.length > MAX_EARLIER) return undefined
     lease.need(earlier.neededUntil)
     return lease
   }
 
-  /** Whether the only broken contact is with the owner, which left before it could finish a removal unnoticed. @param all - contacts with the members that may have removed the copies */
+  /**
+   * Whether the only broken contact is with the owner, which left before it could finish a removal unnoticed.
+   * @param all - contacts with the members that may have removed the copies
+   */
   static #outlives (earlier: Lease, all: readonly Lease[], ring: NewRing, now: number): boolean {
     const isInTime = (lease: Lease): boolean => lease.peer === earlier.peer && now < lease.toldUntil
-    return ring.hasLeft(earlier.peer) && all.some(isInTime) && all.every(lease => isInTime(lease) || lease.isRunning(now))
+    return (
+      ring.hasLeft(earlier.peer) && all.some(isInTime) && all.every(lease => isInTime(lease) || lease.isRunning(now))
+    )
   }
 
   private constructor (owner: string, earlier: readonly Lease[], ring: NewRing, now: number) {
@@ -282,8 +324,10 @@ class HandedLease extends Lease {
   /** Whether no former owner can have removed the values unnoticed. */
   #hearsEarlier (now: number): boolean {
     if (this.#earlier.every(lease => lease.isRunning(now))) return true
-    // a member that has left removes nothing more. It told this member of its earlier removals, or it would still have had to wait
-    const hasLeft = (lease: Lease): boolean => !lease.isRunning(now) && now < lease.toldUntil && this.#ring.hasLeft(lease.peer)
+    // a member that has left removes nothing more. It told this member of its earlier removals, or it would still have
+    // had to wait
+    const hasLeft = (lease: Lease): boolean =>
+      !lease.isRunning(now) && now < lease.toldUntil && this.#ring.hasLeft(lease.peer)
     this.#earlier = this.#earlier.filter(lease => !hasLeft(lease))
     return this.#earlier.every(lease => lease.isRunning(now))
   }

@@ -1,4 +1,5 @@
-// One memory limit for all groups of a process. Entries are evicted across groups in the same order as within one group: see entry-store.ts.
+// One memory limit for all groups of a process. Entries are evicted across groups in the same order as within one
+// group: see entry-store.ts.
 
 import { Arena } from './arena.js'
 
@@ -11,7 +12,10 @@ export interface Tenant {
   readonly newExcess: number
   /** Bytes that hot copies take beyond their share. */
   readonly hotExcess: number
-  /** {@link NodeMemory.uses} at the last use of the next entry of this kind to evict; Infinity = there is none. Below 0 = a spare value, which is evicted before all others. */
+  /**
+   * {@link NodeMemory.uses} at the last use of the next entry of this kind to evict; Infinity = there is none. Below 0
+   * = a spare value, which is evicted before all others.
+   */
   nextUse (going: Going): number
   /** Evicts the entry that `nextUse` refers to. */
   evictNext (going: Going): void
@@ -19,7 +23,10 @@ export interface Tenant {
   beginAnew (arena: Arena): void
 }
 
-/** The default limit, as a fraction of the process's memory. The rest is for the application, and for garbage that is not collected yet. */
+/**
+ * The default limit, as a fraction of the process's memory. The rest is for the application, and for garbage that is
+ * not collected yet.
+ */
 const SHARE = 1 / 4
 
 export class NodeMemory {
@@ -58,7 +65,10 @@ export class NodeMemory {
     this.arena.resize(this.maxBytes)
   }
 
-  /** Empties all groups at once. To free their values one by one would hold up the end of the process: a second for a million. */
+  /**
+   * Empties all groups at once. To free their values one by one would hold up the end of the process: a second for a
+   * million.
+   */
   clear (): void {
     this.arena = new Arena(this.maxBytes)
     for (const tenant of this.#tenants) tenant.beginAnew(this.arena)
@@ -79,7 +89,8 @@ export class NodeMemory {
    */
   makeRoom (bytes: number, before = Infinity): boolean {
     while (this.bytes + bytes > this.maxBytes) {
-      // summed over all groups: otherwise a group that is asked only for new keys would keep a share of its room for them
+      // summed over all groups: otherwise a group that is asked only for new keys would keep a share of its room for
+      // them
       let [newExcess, hotExcess] = [0, 0]
       for (const tenant of this.#tenants) {
         newExcess += tenant.newExcess

@@ -1,5 +1,5 @@
-// Frees the memory of a buffer at once. V8 counts spent buffers as heap growth, so a busy owner would otherwise run full collections
-// again and again, and write each new buffer to memory that is not in the processor's cache.
+// Frees the memory of a buffer at once. V8 counts spent buffers as heap growth, so a busy owner would otherwise run
+// full collections again and again, and write each new buffer to memory that is not in the processor's cache.
 
 import { MessageChannel } from 'node:worker_threads'
 
@@ -11,7 +11,10 @@ type Transferable = ArrayBuffer & { transfer?: (length: number) => ArrayBuffer }
 
 let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined
 
-/** Empties `bytes` and every view of them. The caller must know that nobody reads them any more. Does nothing to a short buffer, or a part of a larger one. */
+/**
+ * Empties `bytes` and every view of them. The caller must know that nobody reads them any more. Does nothing to a short
+ * buffer, or a part of a larger one.
+ */
 export function release (bytes: Uint8Array): void {
   if (bytes.length < MIN_RELEASED_BYTES) return
   const buffer = bytes.buffer as Transferable

@@ -1,8 +1,9 @@
-// Tables for short-lived items: which slot a key is in, and in which order the slots were last used. Both are columns of numbers.
+// Tables for short-lived items: which slot a key is in, and in which order the slots were last used. Both are columns
+// of numbers.
 //
-// A Map with many deletions abandons its whole hash table each time the deletions reach its capacity, and the abandoned table
-// points to the next one. Once one of these tables is in V8's old generation, all later ones follow
-// it there, with all they hold, until the next full collection. A column is overwritten in place.
+// A Map with many deletions abandons its whole hash table each time the deletions reach its capacity, and the abandoned
+// table points to the next one. Once one of these tables is in V8's old generation, all later ones follow it there,
+// with all they hold, until the next full collection. A column is overwritten in place.
 
 import { Widener, wider } from './columns.js'
 import type { AsciiKeys } from './ascii-keys.js'
@@ -21,7 +22,10 @@ export interface Keys {
 const FIRST_SIZE = 64
 const NONE = -1
 const UNUSED = -2
-/** Random keys never make a chain this long. The limit keeps keys that were chosen to collide from slowing down other lookups. */
+/**
+ * Random keys never make a chain this long. The limit keeps keys that were chosen to collide from slowing down other
+ * lookups.
+ */
 const MAX_CHAIN = 64
 /** The seed is secret, so nobody can choose keys that fall into one bucket. */
 const SEED = Math.random() * 2 ** 32 | 0
@@ -34,7 +38,10 @@ export class KeyIndex {
   #size = 0
   /** By bucket: the slot its chain begins with. */
   #first = new Int32Array(FIRST_SIZE).fill(NONE)
-  /** Buckets in use, at least one per key. They are split one at a time (Litwin: Linear Hashing, 1980), so no call rehashes a million keys. */
+  /**
+   * Buckets in use, at least one per key. They are split one at a time (Litwin: Linear Hashing, 1980), so no call
+   * rehashes a million keys.
+   */
   #buckets = FIRST_SIZE
   /** By slot: the next one in its chain. */
   #next = new Int32Array(FIRST_SIZE).fill(UNUSED)
@@ -102,7 +109,11 @@ export class KeyIndex {
   crowded (key: string): number | undefined {
     let length = 0
     let last: number | undefined
-    for (let slot = this.#first[this.#bucket(this.hash(key))] as number; slot !== NONE; slot = this.#next[slot] as number) {
+    for (
+      let slot = this.#first[this.#bucket(this.hash(key))] as number;
+      slot !== NONE;
+      slot = this.#next[slot] as number
+    ) {
       length++
       last = slot
     }
@@ -132,7 +143,10 @@ export class KeyIndex {
     this.#first[bucket] = slot
   }
 
-  /** The table's length is a power of two. A hash whose bucket is not in use yet maps to the bucket that it will be split from. */
+  /**
+   * The table's length is a power of two. A hash whose bucket is not in use yet maps to the bucket that it will be
+   * split from.
+   */
   #bucket (hash: number): number {
     const room = this.#first.length
     const bucket = hash & (room - 1)
@@ -327,7 +341,10 @@ export class RecentNumbers {
   #numbers = new Float64Array(FIRST_SIZE)
   #at = new Float64Array(FIRST_SIZE)
 
-  /** @param limit - beyond this size the oldest number is dropped @param onDrop - called before a number is dropped, for the limit or by `dropBefore` */
+  /**
+   * @param limit - beyond this size the oldest number is dropped
+   * @param onDrop - called before a number is dropped, for the limit or by `dropBefore`
+   */
   constructor (limit: number, onDrop: (slot: number) => void) {
     this.#limit = limit
     this.#onDrop = onDrop
@@ -364,7 +381,9 @@ export class RecentNumbers {
 
   /** Drops all that were last put in before a time. */
   dropBefore (time: number): void {
-    for (let slot = this.#order.oldest; slot !== undefined && this.at(slot) < time; slot = this.#order.oldest) this.#drop(slot)
+    for (let slot = this.#order.oldest; slot !== undefined && this.at(slot) < time; slot = this.#order.oldest) {
+      this.#drop(slot)
+    }
   }
 
   #drop (slot: number): void {

@@ -1,4 +1,5 @@
-// Collects values of one group for one frame to another member, with the removals that they have outlived. From these the receiver can tell whether it knows of a later removal.
+// Collects values of one group for one frame to another member, with the removals that they have outlived. From these
+// the receiver can tell whether it knows of a later removal.
 
 import { MAX_COPIES_BYTES } from '../util/constants.js'
 import { MAX_COPIES } from '../rpc/wire/messages.js'
@@ -9,7 +10,10 @@ import type { Ticket } from '../rpc/wire/removal.js'
 
 /** The most values in one frame: the receiver handles them without a break. */
 const MAX_CARGO = 512
-/** Estimated overhead of a value, beyond its key and bytes. Far less than the margin up to the size at which a frame is cut. */
+/**
+ * Estimated overhead of a value, beyond its key and bytes. Far less than the margin up to the size at which a frame is
+ * cut.
+ */
 const HEAD_BYTES = 16
 
 export class Cargo {
@@ -23,7 +27,12 @@ export class Cargo {
   readonly #heard = new Set<Ticket>()
 
   /** @param valueOf - returns the value of a key, which is valid only in this tick */
-  constructor (group: string, format: string, valueOf: (key: string) => SentValue | undefined, check: Pick<Coherence['takeOverCheck'], 'outlived'>) {
+  constructor (
+    group: string,
+    format: string,
+    valueOf: (key: string) => SentValue | undefined,
+    check: Pick<Coherence['takeOverCheck'], 'outlived'>
+  ) {
     this.#group = group
     this.#format = format
     this.#valueOf = valueOf
@@ -35,7 +44,9 @@ export class Cargo {
     const value = this.#valueOf(key)
     if (value === undefined) return true
     const bytes = HEAD_BYTES + 3 * key.length + value.tags.join().length + value.bytes.byteLength
-    if (this.values.length > 0 && (this.bytes + bytes > MAX_COPIES_BYTES || this.values.length === MAX_CARGO)) return false
+    if (this.values.length > 0 && (this.bytes + bytes > MAX_COPIES_BYTES || this.values.length === MAX_CARGO)) {
+      return false
+    }
     for (const ticket of this.#outlived(this.#group, key, value.tags)) this.#heard.add(ticket)
     this.values.push(value)
     this.bytes += bytes
@@ -44,6 +55,11 @@ export class Cargo {
 
   /** The frame's content. The caller must write it in this tick. */
   get content (): Omit<Copies, 'bond'> {
-    return { group: this.#group, format: this.#format, heard: [...this.#heard].slice(0, MAX_COPIES), values: this.values }
+    return {
+      group: this.#group,
+      format: this.#format,
+      heard: [...this.#heard].slice(0, MAX_COPIES),
+      values: this.values
+    }
   }
 }

@@ -1,27 +1,39 @@
-// Takes in what other members bring (transfer/replicator.ts): values that this member owns now, and second copies of values for when their owner dies: see cluster/ring/placement.ts. Such copies
-// are kept under this member's bond with their owner. Below, the member that keeps them is called the holder.
+// Takes in what other members bring (transfer/replicator.ts): values that this member owns now, and second copies of
+// values for when their owner dies: see cluster/ring/placement.ts. Such copies are kept under this member's bond with
+// their owner. Below, the member that keeps them is called the holder.
 //
 // Why a second copy never brings back a removed value:
 //
-// (a) A removal is under way when the owner dies. 1. The owner forgets the value; 2. it dies, and has not told the holder. The removal is not over: its caller finds the owner gone, and
+// (a) A removal is under way when the owner dies. 1. The owner forgets the value; 2. it dies, and has not told the
+// holder. The removal is not over: its caller finds the owner gone, and
 //     asks the successor, which tells all others, the holder too.
-// (b) A copy crosses a removal. 1. The owner sends a value; 2. it is removed, and the holder is told; 3. the value arrives. Or 1. the holder hears of a removal by
-//     another member; 2. the owner, which has not heard of it, sends the value, and dies. In both, the holder has heard of a removal that the owner had
-//     not heard of when it sent the value: it refuses the value. The owner names the newest removals in each frame. The holder knows the others from earlier
-//     frames, or asks. What it learns counts only for values sent later, which is why each frame has a number of its own.
-// (c) The holder is cut off. 1. The owner removes the value, and cannot tell; 2. it waits until the holder's lease has ended; 3. the owner dies. So a copy counts
-//     for no longer than that lease. If there is contact again before 3., the holder asks the owner what was removed meanwhile, and else, after 3., all
-//     others: a member that made or confirmed a removal knows of it. Until they have answered, the holder serves nothing from memory. A silent member may be dead as well; if it is not, the
-//     holder asks it before answering any of its requests.
+// (b) A copy crosses a removal. 1. The owner sends a value; 2. it is removed, and the holder is told; 3. the value
+// arrives. Or 1. the holder hears of a removal by
+//     another member; 2. the owner, which has not heard of it, sends the value, and dies. In both, the holder has heard
+//     of a removal that the owner had not heard of when it sent the value: it refuses the value. The owner names the
+//     newest removals in each frame. The holder knows the others from earlier frames, or asks. What it learns counts
+//     only for values sent later, which is why each frame has a number of its own.
+// (c) The holder is cut off. 1. The owner removes the value, and cannot tell; 2. it waits until the holder's lease has
+// ended; 3. the owner dies. So a copy counts
+//     for no longer than that lease. If there is contact again before 3., the holder asks the owner what was removed
+//     meanwhile, and else, after 3., all others: a member that made or confirmed a removal knows of it. Until they have
+//     answered, the holder serves nothing from memory. A silent member may be dead as well; if it is not, the holder
+//     asks it before answering any of its requests.
 // (d) Owner and holder die at once. What both had of one key is lost; whoever owns it then has no copy, and loads.
-// (e) The owner is frozen, and given up when the lease has ended, or nearly: as in (c). When it wakes, it asks what was removed before it sends anything.
-// (f) A member joins and becomes the holder. The owner sends it the copies. The former holder keeps its own until the ring has been quiet for a minute: if the owner dies
-//     before they have arrived, the new owner finds them there, as at a former owner. Until it knows of that death, it loads what it is asked for.
-// (g) A member joins, and owns the key now. If the former owner dies before its value has been taken over, the holder still has the copy, and the
+// (e) The owner is frozen, and given up when the lease has ended, or nearly: as in (c). When it wakes, it asks what was
+// removed before it sends anything. (f) A member joins and becomes the holder. The owner sends it the copies. The
+// former holder keeps its own until the ring has been quiet for a minute: if the owner dies
+//     before they have arrived, the new owner finds them there, as at a former owner. Until it knows of that death, it
+//     loads what it is asked for.
+// (g) A member joins, and owns the key now. If the former owner dies before its value has been taken over, the holder
+// still has the copy, and the
 //     new owner finds it there: see read/former-owners.ts.
-// (h) A machine dies with many members, and is found out one member after the other. 1. The owner is off the ring, and the next in line, which is dead as well, owns the key; 2. that one is
-//     off the ring, too. It might have been alive between the two, and have removed the value without a word: the holder asks all others, as in (c).
-// (i) The owner is silent, and not given up yet. The member that stands in for it wants the copy, whose lease may have ended: the holder asks all others, as in (c), and answers with what
+// (h) A machine dies with many members, and is found out one member after the other. 1. The owner is off the ring, and
+// the next in line, which is dead as well, owns the key; 2. that one is
+//     off the ring, too. It might have been alive between the two, and have removed the value without a word: the
+//     holder asks all others, as in (c).
+// (i) The owner is silent, and not given up yet. The member that stands in for it wants the copy, whose lease may have
+// ended: the holder asks all others, as in (c), and answers with what
 //     nobody has removed. That is as good as a value that is loaded at this moment.
 
 import { Bond } from '../store/lease.js'
@@ -46,7 +58,10 @@ export interface KeeperInit {
   view: View
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   network: Network
-  /** Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies` the groups have. */
+  /**
+   * Whether this node is a member's heir. Then it keeps second copies of all that member's values, whatever `copies`
+   * the groups have.
+   */
   inheritsFrom: (id: string) => boolean
   coherence: Coherence
   clock: Clock
@@ -57,7 +72,10 @@ export interface KeeperInit {
 
 /** Least milliseconds between two questions to an owner about what was removed. */
 const HEAR_PAUSE = 1_000
-/** How long the result of `hearAll` is reused. A member that removes something later tells this member, or tries to for MAX_STANDSTILL at least. */
+/**
+ * How long the result of `hearAll` is reused. A member that removes something later tells this member, or tries to for
+ * MAX_STANDSTILL at least.
+ */
 const HEARD_FOR = MAX_STANDSTILL / 2
 /** A lease is renewed after this many milliseconds, so that there is much left of it when its owner dies. */
 const RENEWED_AFTER = 1_000
@@ -83,25 +101,52 @@ export class Keeper {
     this.#heard = undefined
   }
 
-  /** Takes in values that this member owns now, or else second copies. Their bytes are read only during this call. @throws GroupNotFoundError */
-  take (from: string, { bond: number, group, format, heard, values }: Copies, isOwner: boolean): Copied | Promise<Copied> {
-    const { groups, clock, inheritsFrom, coherence, coherence: { standing, takeOverCheck } } = this.#init
+  /**
+   * Takes in values that this member owns now, or else second copies. Their bytes are read only during this call.
+   * @throws GroupNotFoundError
+   */
+  take (
+    from: string,
+    { bond: number, group, format, heard, values }: Copies,
+    isOwner: boolean
+  ): Copied | Promise<Copied> {
+    const {
+      groups,
+      clock,
+      inheritsFrom,
+      coherence,
+      coherence: { standing, takeOverCheck }
+    } = this.#init
     const now = clock.now()
     const known = this.#bonds.get(from)
-    if (known?.number !== number || !known.bond.under.isRunning(now) || !this.#isWhole(known) || now >= standing.until) return this.#renew(from)
+    if (known?.number !== number || !known.bond.under.isRunning(now) || !this.#isWhole(known) || now >= standing.until) {
+      return this.#renew(from)
+    }
     known.isAnswered = true
     this.#keepUp(known.bond.under)
-    if (now >= known.hearAgainAt && heard.some(ticket => !coherence.coordinator.knows(ticket) && !known.heard.has(ticket))) return this.#hear(from, known, heard)
+    if (
+      now >= known.hearAgainAt &&
+      heard.some(ticket => !coherence.coordinator.knows(ticket) && !known.heard.has(ticket))
+    ) { return this.#hear(from, known, heard) }
     if (values.length === 0) return { bond: number, isKept: true, hasOthers: true, refused: [] }
     const server = groups.get(group)
     if (server === undefined) throw new GroupNotFoundError(group)
     coherence.catchUp.onTakeOver()
     const told = new Set(heard)
-    const isHeard = (ticket: Ticket): boolean => told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
-    const isCurrent = ({ key, tags }: SentValue): boolean => isOwner ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags) : takeOverCheck.isUpToDate(isHeard, group, key, tags)
-    const current = !isOwner && takeOverCheck.areAllUpToDate(group) ? new Array<boolean>(values.length).fill(true) : values.map(isCurrent)
+    const isHeard = (ticket: Ticket): boolean =>
+      told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
+    const isCurrent = ({ key, tags }: SentValue): boolean =>
+      isOwner
+        ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags)
+        : takeOverCheck.isUpToDate(isHeard, group, key, tags)
+    const current =
+      !isOwner && takeOverCheck.areAllUpToDate(group)
+        ? new Array<boolean>(values.length).fill(true)
+        : values.map(isCurrent)
     const mayAsk = !isOwner && current.includes(false) && now >= (known.asked?.askedAt ?? -Infinity) + MISSED_MARGIN
-    if (mayAsk && values.some(({ key, tags }, i) => current[i] === false && takeOverCheck.mayBeCut(group, key, tags))) return this.#ask(from, known, heard)
+    if (mayAsk && values.some(({ key, tags }, i) => current[i] === false && takeOverCheck.mayBeCut(group, key, tags))) {
+      return this.#ask(from, known, heard)
+    }
     const isHeir = !isOwner && inheritsFrom(from)
     const isTaken = (value: SentValue): boolean => {
       if (isOwner) return server.takeOver(value, format)
@@ -112,17 +157,30 @@ export class Keeper {
     const refused: number[] = []
     for (let i = 0; i < values.length; i++) if (current[i] !== true || !isTaken(values[i] as SentValue)) refused.push(i)
     const answer = { bond: nextNumber(known, heard), isKept: true, hasOthers: true, refused }
-    return isOwner && refused.length > 0 ? this.#adopt(from, server, refused.map(i => (values[i] as SentValue).key), answer) : answer
+    return isOwner && refused.length > 0
+      ? this.#adopt(
+        from,
+        server,
+        refused.map(i => (values[i] as SentValue).key),
+        answer
+      )
+      : answer
   }
 
-  /** Fetches the refused values, which may have been removed, from the former owner: it then says which removals it has heard of. */
+  /**
+   * Fetches the refused values, which may have been removed, from the former owner: it then says which removals it has
+   * heard of.
+   */
   async #adopt (from: string, server: CacheGroup<unknown>, keys: readonly string[], answer: Copied): Promise<Copied> {
     await this.#init.coherence.toldAll()
     const has = await server.adopt(keys, from)
     return { ...answer, refused: answer.refused.filter((_position, i) => has[i] !== true) }
   }
 
-  /** Asks the owner for removals that this node has not heard of. If this node heard of them later, it would drop values that the owner has loaded since. */
+  /**
+   * Asks the owner for removals that this node has not heard of. If this node heard of them later, it would drop values
+   * that the owner has loaded since.
+   */
   async #hear (from: string, known: KnownBond, heard: readonly Ticket[]): Promise<Copied> {
     // each frame may name further removals, all from before this node's time
     known.hearAgainAt = this.#init.clock.now() + HEAR_PAUSE
@@ -138,7 +196,10 @@ export class Keeper {
     return { bond: nextNumber(known, heard), isKept: false, hasOthers: true, refused: [] }
   }
 
-  /** Renews the bond with an owner, or begins a new one. A new contact continues the bond only once the owner has said what was removed since the last contact: see (c). */
+  /**
+   * Renews the bond with an owner, or begins a new one. A new contact continues the bond only once the owner has said
+   * what was removed since the last contact: see (c).
+   */
   async #renew (from: string): Promise<Copied> {
     const { clock, random, network, coherence } = this.#init
     const nothing: Copied = { bond: 0, isKept: false, hasOthers: true, refused: [] }
@@ -147,7 +208,9 @@ export class Keeper {
     if (typeof lease !== 'object') return nothing
     this.#keepUp(lease)
     const before = this.#bonds.get(from)
-    const isTold = before !== undefined && (before.bond.under === lease || await coherence.hearFrom(from, this.#silence(before.bond)) === true)
+    const isTold =
+      before !== undefined &&
+      (before.bond.under === lease || (await coherence.hearFrom(from, this.#silence(before.bond))) === true)
     if (!lease.isRunning(clock.now())) return nothing
     // another call may have begun a new bond meanwhile
     const present = this.#bonds.get(from)
@@ -160,7 +223,16 @@ export class Keeper {
     }
     // copies under the old bond count no more
     if (present !== undefined) present.bond.isSafe = false
-    this.#bonds.set(from, { bond: new Bond(lease), number, drops: coherence.catchUp.drops, isAnswered: false, hasCopies: false, heard: new Set(), asked: undefined, hearAgainAt: -Infinity })
+    this.#bonds.set(from, {
+      bond: new Bond(lease),
+      number,
+      drops: coherence.catchUp.drops,
+      isAnswered: false,
+      hasCopies: false,
+      heard: new Set(),
+      asked: undefined,
+      hearAgainAt: -Infinity
+    })
     return { bond: number, isKept: false, hasOthers: false, refused: [] }
   }
 
@@ -169,7 +241,10 @@ export class Keeper {
     return this.#init.clock.now() - (under.toldUntil - LEASE)
   }
 
-  /** Ends the bonds with owners that have gone, and asks the other members what those owners may have removed without telling this node: see (c). */
+  /**
+   * Ends the bonds with owners that have gone, and asks the other members what those owners may have removed without
+   * telling this node: see (c).
+   */
   ringChanged (): void {
     const { view, groups, clock, coherence } = this.#init
     const doubtful: Bond[] = []
@@ -180,7 +255,10 @@ export class Keeper {
       if (hasCopies && clock.now() >= bond.toldUntil) doubtful.push(bond)
     }
     const hasSeconds = doubtful.length > 0 && [...groups.values()].some(({ memory }) => memory.secondItems > 0)
-    const since = Math.min(...[...groups.values()].map(({ doubtSince }) => doubtSince), ...hasSeconds ? doubtful.map(bond => clock.now() - this.#silence(bond)) : [])
+    const since = Math.min(
+      ...[...groups.values()].map(({ doubtSince }) => doubtSince),
+      ...(hasSeconds ? doubtful.map(bond => clock.now() - this.#silence(bond)) : [])
+    )
     if (since === Infinity) return
     const number = ++this.#inquiries
     void coherence.standing.suspendFor(async () => {
@@ -192,8 +270,9 @@ export class Keeper {
   }
 
   /**
-   * Ends the bond with a member that had given up its keys before it went. Otherwise: 1. its bond stays; 2. an hour later an owner falls silent; 3. the others are asked what was removed since
-   * the older of the two bonds ended, which nobody remembers; 4. that owner's second copies are dropped.
+   * Ends the bond with a member that had given up its keys before it went. Otherwise: 1. its bond stays; 2. an hour
+   * later an owner falls silent; 3. the others are asked what was removed since the older of the two bonds ended, which
+   * nobody remembers; 4. that owner's second copies are dropped.
    */
   memberGone (id: string): void {
     const known = this.#bonds.get(id)
@@ -202,14 +281,22 @@ export class Keeper {
     this.#silentSince.delete(id)
   }
 
-  /** Asks all others what was removed lately, once for all callers. Resolves with false if a member does not remember all of it. */
+  /**
+   * Asks all others what was removed lately, once for all callers. Resolves with false if a member does not remember
+   * all of it.
+   */
   hearAll (): Promise<boolean> {
     const now = this.#init.clock.now()
-    if (this.#heard === undefined || now >= this.#heard.at + HEARD_FOR) this.#heard = { at: now, isTold: this.#hearAll(MISSED_MARGIN) }
+    if (this.#heard === undefined || now >= this.#heard.at + HEARD_FOR) {
+      this.#heard = { at: now, isTold: this.#hearAll(MISSED_MARGIN) }
+    }
     return this.#heard.isTold
   }
 
-  /** Asks all other members what was removed in the last `elapsed` milliseconds. @returns false = some do not remember all of it */
+  /**
+   * Asks all other members what was removed in the last `elapsed` milliseconds.
+   * @returns false = some do not remember all of it
+   */
   async #hearAll (elapsed: number): Promise<boolean> {
     const { self, view, network, clock } = this.#init
     const askedAt = clock.now()
@@ -226,7 +313,10 @@ export class Keeper {
     return !told.includes(false)
   }
 
-  /** As {@link Coherence.hearFrom}. After the loss of a machine the remaining members are busy, so this waits for a member as long as it shows signs of life. */
+  /**
+   * As {@link Coherence.hearFrom}. After the loss of a machine the remaining members are busy, so this waits for a
+   * member as long as it shows signs of life.
+   */
   async #hearWhileInTouch (id: string, elapsed: number): Promise<boolean | undefined> {
     const { network, coherence, clock } = this.#init
     const peer = network.peer(id)
@@ -253,22 +343,39 @@ export class Keeper {
     const now = clock.now()
     lease.need(now + 2 * COPY_CHECK + LEASE)
     if (lease.until - now > LEASE - RENEWED_AFTER) return
-    network.peer(lease.peer).call(PING, undefined).catch((err: unknown) => { log('no contact with %s, which has sent second copies - %e', lease.peer, err) })
+    network
+      .peer(lease.peer)
+      .call(PING, undefined)
+      .catch((err: unknown) => {
+        log('no contact with %s, which has sent second copies - %e', lease.peer, err)
+      })
   }
 }
 
 /** The bond with one owner, and the state of its frames. */
 interface KnownBond {
   readonly bond: Bond
-  /** The number that the owner's next frame must carry. It changes with each frame that has values, and with each new contact. */
+  /**
+   * The number that the owner's next frame must carry. It changes with each frame that has values, and with each new
+   * contact.
+   */
   number: number
   /** See {@link Coherence.drops}. */
   readonly drops: number
-  /** The owner has sent a frame with a number of this bond. Until then it may not know that this node has nothing of what it sent before: the answer can be lost. */
+  /**
+   * The owner has sent a frame with a number of this bond. Until then it may not know that this node has nothing of
+   * what it sent before: the answer can be lost.
+   */
   isAnswered: boolean
-  /** Second copies were kept under this bond. Otherwise nothing has renewed it, and it may be hours old: to ask what was removed since then would cost the copies of others. */
+  /**
+   * Second copies were kept under this bond. Otherwise nothing has renewed it, and it may be hours old: to ask what was
+   * removed since then would cost the copies of others.
+   */
   hasCopies: boolean
-  /** Removals that the owner had heard of before it got the present number, the most recently named last; this node may never hear of some. */
+  /**
+   * Removals that the owner had heard of before it got the present number, the most recently named last; this node may
+   * never hear of some.
+   */
   readonly heard: Set<Ticket>
   /** The removals that the owner named when it was last asked which it had heard of. */
   asked: Heard | undefined

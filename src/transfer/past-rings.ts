@@ -92,7 +92,10 @@ export class PastRings {
     this.#joinedSince = this.#startedAt
   }
 
-  /** The others may have taken this node for dead, and its keys over: as when it joins. @param elapsed - milliseconds for which it may not have heard of anything */
+  /**
+   * The others may have taken this node for dead, and its keys over: as when it joins.
+   * @param elapsed - milliseconds for which it may not have heard of anything
+   */
   returned (elapsed: number): void {
     if (this.#joinedAt === -Infinity) return
     this.#joinedAt = this.#init.clock.now()
@@ -138,11 +141,15 @@ export class PastRings {
     const begunAt = this.#begunAt.get(group) ?? -Infinity
     return {
       joinedAt: Math.max(this.#joinedAt, begunAt),
-      joinedSince: begunAt > this.#joinedAt ? Math.max(this.#joinedSince, begunAt - TAKE_OVER_WINDOW) : this.#joinedSince
+      joinedSince:
+        begunAt > this.#joinedAt ? Math.max(this.#joinedSince, begunAt - TAKE_OVER_WINDOW) : this.#joinedSince
     }
   }
 
-  /** Whether this node owned any of these keys until less than {@link LEASE} ago: members that it answered may have copies under a lease of its own. */
+  /**
+   * Whether this node owned any of these keys until less than {@link LEASE} ago: members that it answered may have
+   * copies under a lease of its own.
+   */
   owned (keys: readonly string[], group: string): boolean {
     const { clock, self } = this.#init
     const now = clock.now()
@@ -156,24 +163,33 @@ export class PastRings {
     return this.#init.groups.get(group)?.hasCopies === true ? 2 : 1
   }
 
-  /** Describes a member that has the value of a key that this node owns. `since` is when the key went to another member, or earlier where that is not known. */
+  /**
+   * Describes a member that has the value of a key that this node owns. `since` is when the key went to another member,
+   * or earlier where that is not known.
+   */
   formerOwner (key: string, id: string, group?: string): FormerOwner {
     // it may have second copies of one that has died, and never have owned the key
-    const former = this.#copiesOf(group) === 1 ? undefined : this.formerOwners(key, group).find(owner => owner.id === id)
+    const former =
+      this.#copiesOf(group) === 1 ? undefined : this.formerOwners(key, group).find(owner => owner.id === id)
     if (former !== undefined) return former
     const now = this.#init.clock.now()
     const hash = hash32(key)
     const owned = this.#past.find(({ rings }) => rings.of(group).owners(hash, 1)[0] === id)
     const { joinedAt, joinedSince } = this.#joined(group)
-    return { id, since: owned?.until ?? (now - joinedAt <= TAKE_OVER_WINDOW ? joinedSince : Math.max(this.#startedAt, now - TAKE_OVER_WINDOW)) }
+    return {
+      id,
+      since:
+        owned?.until ??
+        (now - joinedAt <= TAKE_OVER_WINDOW ? joinedSince : Math.max(this.#startedAt, now - TAKE_OVER_WINDOW))
+    }
   }
 
   /**
    * The former owners of a key of a group, the latest first, without this node and the present owner.
    *
    * This node has not seen the rings from before it joined. But the member that comes after this node in
-   * the order of a key owned the key until this node came, and knows who did before. That member may be leaving by now, and appear
-   * only on an earlier ring.
+   * the order of a key owned the key until this node came, and knows who did before. That member may be leaving by now,
+   * and appear only on an earlier ring.
    *
    * A former owner that has died is replaced by the holder of its second copies.
    */
@@ -189,7 +205,9 @@ export class PastRings {
       if (id === undefined || id === self || id === owner || found.some(known => known.id === id)) return
       // look further back: the holder may have confirmed a removal that the dead owner had not told all members of
       if (view.get(id) === undefined) add(second === undefined ? [] : [second], since - MISSED_MARGIN)
-      else if (group === undefined || view.hasGroup(id, group)) found.push({ id, since, ...second === undefined ? {} : { second } })
+      else if (group === undefined || view.hasGroup(id, group)) {
+        found.push({ id, since, ...(second === undefined ? {} : { second }) })
+      }
     }
     const hash = hash32(key)
     for (const { rings, until } of this.#past) {

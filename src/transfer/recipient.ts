@@ -1,7 +1,8 @@
 // Queues the values that this member has to send to one other member, and sends them, many in a frame.
 //
-//   this member ── GIVE: values that the other one owns now, or COPY: second copies. With them, the removals that this member had heard of ──► the other one
-//   this member ◄── the number of its bond with the other one, for the next frame; and which values that has refused, for they may be old ──
+//   this member ── GIVE: values that the other one owns now, or COPY: second copies. With them, the removals that this
+//   member had heard of ──► the other one this member ◄── the number of its bond with the other one, for the next
+//   frame; and which values that has refused, for they may be old ──
 //
 // keeper.ts is the other end.
 
@@ -25,11 +26,17 @@ export interface RecipientInit {
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   network: Pick<Others, 'peer'>
   coherence: Coherence
-  /** Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the member fetches urgent values itself. */
+  /**
+   * Milliseconds to pause per value that the member owns now: after a change of the ring all members are busy, and the
+   * member fetches urgent values itself.
+   */
   pace: () => number
   /** Contact with the member has broken: this node would drop the values that wait for it if their keys moved again. */
   onRisk: () => void
-  /** Reports the keys that were meant for a new owner, and which of them it has taken. @param isOver - {@link Recipient.stopGiving} was called meanwhile */
+  /**
+   * Reports the keys that were meant for a new owner, and which of them it has taken.
+   * @param isOver - {@link Recipient.stopGiving} was called meanwhile
+   */
   onGiven: (group: string, keys: readonly string[], taken: ReadonlySet<string>, isOver: boolean) => void
   /** Second copies have arrived. @param refused - positions of those that the member did not keep */
   onCopied: (id: string, group: string, values: readonly SentValue[], refused: readonly number[]) => void
@@ -43,11 +50,17 @@ export interface RecipientInit {
   log: Logger
 }
 
-/** If more than this waits for a silent member, its queued second copies are dropped: it is sent all of them again later. */
+/**
+ * If more than this waits for a silent member, its queued second copies are dropped: it is sent all of them again
+ * later.
+ */
 export const MAX_WAITING = 8_192
 /** The most frames that are on their way to a new owner or an heir at once. */
 const MOST_UNDER_WAY = 4
-/** The pause after a frame is taken in steps of this many milliseconds, so that a waiting caller is noticed even after a large value. */
+/**
+ * The pause after a frame is taken in steps of this many milliseconds, so that a waiting caller is noticed even after a
+ * large value.
+ */
 const LONGEST_PAUSE = 10
 
 const QUEUES = ['gifts', 'copies'] as const
@@ -176,7 +189,10 @@ export class Recipient {
     this.#letGo()
   }
 
-  /** Sends all that waits, and at least an empty frame: the answer says whether the member has its second copies still. Never rejects. */
+  /**
+   * Sends all that waits, and at least an empty frame: the answer says whether the member has its second copies still.
+   * Never rejects.
+   */
   send (): Promise<void> {
     this.#sending ??= this.#sendAll()
     return this.#sending
@@ -198,7 +214,10 @@ export class Recipient {
     this.#sending = undefined
   }
 
-  /** Sends one frame, with as many values of one group as fit. @param isOwner - true = values that the member owns now; false = second copies */
+  /**
+   * Sends one frame, with as many values of one group as fit.
+   * @param isOwner - true = values that the member owns now; false = second copies
+   */
   async #sendFrame (isOwner: boolean): Promise<void> {
     const { network, clock, pace, onLost, log } = this.#init
     const { message, copies, bytes, arrived, takeBack } = this.#nextLoad(isOwner)
@@ -223,7 +242,11 @@ export class Recipient {
         this.#hasDropped = false
         onLost(this.id)
       }
-      await this.#rest(isOwner ? 'gifts' : 'copies', isOwner ? copies.values.length * pace() : bytes / COPIED_BYTES_PER_MS, sentAt)
+      await this.#rest(
+        isOwner ? 'gifts' : 'copies',
+        isOwner ? copies.values.length * pace() : bytes / COPIED_BYTES_PER_MS,
+        sentAt
+      )
     } catch (err) {
       this.#bond = 0
       takeBack()
@@ -274,7 +297,10 @@ export class Recipient {
     return isUrgent ? 0 : Math.max(0, this.#restsUntil[queue] - clock.now())
   }
 
-  /** Builds the next frame. Without a bond's number the member keeps nothing, so the frame is empty and only asks for one. */
+  /**
+   * Builds the next frame. Without a bond's number the member keeps nothing, so the frame is empty and only asks for
+   * one.
+   */
   #nextLoad (isOwner: boolean): Shipment {
     const bond = this.#bond
     if (bond === 0) this.#told = 0
@@ -299,7 +325,9 @@ export class Recipient {
     }
     const cargo = new Cargo(group ?? '', server?.format ?? '', valueOf, takeOverCheck)
     const awaited: Awaited[] = []
-    while (this.#awaited[0] !== undefined && this.#awaited[0].group === group && cargo.add(this.#awaited[0].key)) awaited.push(this.#awaited.shift() as Awaited)
+    while (this.#awaited[0] !== undefined && this.#awaited[0].group === group && cargo.add(this.#awaited[0].key)) {
+      awaited.push(this.#awaited.shift() as Awaited)
+    }
     const keys: string[] = []
     const lot = group === undefined ? undefined : lots.get(group)
     for (const key of lot ?? []) {
@@ -316,11 +344,18 @@ export class Recipient {
       arrived: positions => {
         if (isOwner) {
           const refused = new Set(positions)
-          onGiven(copies.group, keys, new Set(copies.values.flatMap(({ key }, i) => refused.has(i) ? [] : key)), signal.aborted)
+          onGiven(
+            copies.group,
+            keys,
+            new Set(copies.values.flatMap(({ key }, i) => (refused.has(i) ? [] : key))),
+            signal.aborted
+          )
           return
         }
         onCopied(this.id, copies.group, copies.values, positions)
-        this.#refused.push(...positions.flatMap(position => ({ group: copies.group, key: copies.values[position]?.key ?? '' })))
+        this.#refused.push(
+          ...positions.flatMap(position => ({ group: copies.group, key: copies.values[position]?.key ?? '' }))
+        )
         for (const { done } of awaited) done()
       },
       takeBack: () => {
@@ -331,7 +366,10 @@ export class Recipient {
     }
   }
 
-  /** Builds a frame for the heir. The groups take turns, so the most recently used values of each go first. @returns undefined = all are sent, or each value must go with its own removals */
+  /**
+   * Builds a frame for the heir. The groups take turns, so the most recently used values of each go first.
+   * @returns undefined = all are sent, or each value must go with its own removals
+   */
   #loadOfEstate (bond: number): Shipment | undefined {
     const { clock, coherence: { takeOverCheck }, onBequeathed } = this.#init
     const { signal } = this.#giving
@@ -376,7 +414,10 @@ export class Recipient {
     this.#dropGifts(group)
   }
 
-  /** Lets callers that wait for a second copy go on; the copy is sent later. Gives up on the values that the member owns now. */
+  /**
+   * Lets callers that wait for a second copy go on; the copy is sent later. Gives up on the values that the member owns
+   * now.
+   */
   #letGo (): void {
     for (const { group, key, done } of this.#awaited.splice(0)) {
       this.add(group, key, false)

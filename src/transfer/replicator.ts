@@ -1,4 +1,5 @@
-// Sends values to the members that should have them (cluster/ring/placement.ts) and have not confirmed them, the most recently used first. When, and what:
+// Sends values to the members that should have them (cluster/ring/placement.ts) and have not confirmed them, the most
+// recently used first. When, and what:
 //
 //   a value is new                      its second copy
 //   the ring has changed                what other members own now, and second copies that belong elsewhere now
@@ -17,7 +18,10 @@ import type { Queue, RecipientInit } from './recipient.js'
 import type { Rings, View } from '../cluster/view.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
-export interface ReplicatorInit extends Omit<RecipientInit, 'pace' | 'onRisk' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'> {
+export interface ReplicatorInit extends Omit<
+  RecipientInit,
+  'pace' | 'onRisk' | 'onGiven' | 'onCopied' | 'onBequeathed' | 'onReturned' | 'onLost'
+> {
   self: string
   view: View
   onProgress: (progress: HandOverProgress) => void
@@ -32,30 +36,50 @@ export interface HandOverLimits {
 
 /** Keys that are looked at in one go. */
 const KEYS_PER_LOOK = 512
-/** A hand-over that pauses looks at keys this many times as fast as it may send them. So the queues grow, and fill the frames also where there are many groups. */
+/**
+ * A hand-over that pauses looks at keys this many times as fast as it may send them. So the queues grow, and fill the
+ * frames also where there are many groups.
+ */
 const LOOK_AHEAD = 1.5
 /** Milliseconds after which a hand-over that pauses checks again whether its next value is at risk. */
 const RISK_CHECK = 100
 /** If the ring changes more often than this before a sweep ends, all second copies are sent again. */
 const MOST_RINGS = 16
-/** This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a frame, and they are still in the processor's cache. */
+/**
+ * This many new values of one group per recipient are sent without waiting for more: at a kilobyte each they fill a
+ * frame, and they are still in the processor's cache.
+ */
 const ENOUGH_NEW = 48
-/** Milliseconds before values that a new owner did not take are sent again: it may not have heard of the change, or not have the group yet. */
+/**
+ * Milliseconds before values that a new owner did not take are sent again: it may not have heard of the change, or not
+ * have the group yet.
+ */
 const PAUSES = [200, 400, 1_000, 3_000, 10_000]
-/** Pause per value sent to a new owner after a change of the ring, in milliseconds: all members are busy then. The owner fetches what it needs sooner. */
+/**
+ * Pause per value sent to a new owner after a change of the ring, in milliseconds: all members are busy then. The owner
+ * fetches what it needs sooner.
+ */
 const UNHURRIED = 3
-/** The pause per value shrinks so that a hand-over after a change of the ring fits into this time, however many values wait. */
+/**
+ * The pause per value shrinks so that a hand-over after a change of the ring fits into this time, however many values
+ * wait.
+ */
 const BROUGHT_WITHIN = TAKE_OVER_WINDOW / 3
 /**
- * Pause per value at a stop, in milliseconds, while other members ask this node for values: at full speed the new owners would keep their callers waiting. The pauses end after GENTLE_FOR,
- * since PM2 kills a process after 1.6 s, or after GENTLE_PART of the time limit. A node with more than MOST_GENTLY, or with a time limit up to TIGHT, needs all its time.
+ * Pause per value at a stop, in milliseconds, while other members ask this node for values: at full speed the new
+ * owners would keep their callers waiting. The pauses end after GENTLE_FOR, since PM2 kills a process after 1.6 s, or
+ * after GENTLE_PART of the time limit. A node with more than MOST_GENTLY, or with a time limit up to TIGHT, needs all
+ * its time.
  */
 const GENTLE = 0.3
 export const GENTLE_FOR = 750
 const GENTLE_PART = 0.15
 const TIGHT = 2_000
 const MOST_GENTLY = { values: 20_000, bytes: 32 * 1024 * 1024 }
-/** During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the change. */
+/**
+ * During a pause longer than this, the hand-over does not count as pending: the new owners have had time to hear of the
+ * change.
+ */
 const LATE = 400
 /** The most rounds in which this node sends its heir the values that it still lacks. */
 const MOST_TURNS = 3
@@ -73,14 +97,19 @@ class HandOver {
   /** Only at a stop: by group, the keys whose values the new owners have taken. */
   readonly given = new Map<string, Set<string>>()
   offered = 0
-  /** Until it has looked at all keys: how many values it is to bring. If it ends before, it reports this number, so that it does not seem complete. */
+  /**
+   * Until it has looked at all keys: how many values it is to bring. If it ends before, it reports this number, so that
+   * it does not seem complete.
+   */
   planned = 0
   taken = 0
   bytes = 0
   /** Counts of this round's keys: `open` ones await an answer, `left` ones were not taken. */
   open = 0
   left = 0
-  /** The hand-over is in a long pause: new owners have not taken values for as long as members need to hear of a change. */
+  /**
+   * The hand-over is in a long pause: new owners have not taken values for as long as members need to hear of a change.
+   */
   isPausing = false
   /** Pause per value after a change of the ring, in milliseconds. */
   pace = 0
@@ -183,10 +212,15 @@ export class Replicator {
     if (isStopping) return
     const handOver = this.#handOver = new HandOver('ring change')
     // once the ring is quiet
-    this.#handOverTimer = clock.setTimeout(() => { void this.#bring(handOver, [0, ...PAUSES], TAKE_OVER_WINDOW) }, HAND_OVER_DELAY)
+    this.#handOverTimer = clock.setTimeout(() => {
+      void this.#bring(handOver, [0, ...PAUSES], TAKE_OVER_WINDOW)
+    }, HAND_OVER_DELAY)
   }
 
-  /** The member that a value of this node should be sent to. @param isMoved - true = the value waits for its new owner; false = this node owns it */
+  /**
+   * The member that a value of this node should be sent to.
+   * @param isMoved - true = the value waits for its new owner; false = this node owns it
+   */
   #recipientOf (group: string, key: string, isMoved: boolean): Recipient | undefined {
     const { self, view, clock } = this.#init
     const id = isMoved ? view.placement(key, 1, group)[0] : this.#holderOf(group, key)
@@ -219,17 +253,26 @@ export class Replicator {
   /**
    * Calls `look` for each value, in batches, and sends what it has queued after each batch.
    *
-   * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause between two batches
+   * @param queue - the recipients' queue that must have room for the next batch @param rest - the pause between two
+   * batches
    * @returns false = `isOver` ended it early
    */
-  async #goThrough (values: Iterable<KeyOfGroup>, look: (value: KeyOfGroup) => void, isOver: () => boolean, queue: Queue = 'copies', rest: (next: KeyOfGroup) => Promise<void> = () => pause(this.#init.clock, 1)): Promise<boolean> {
+  async #goThrough (
+    values: Iterable<KeyOfGroup>,
+    look: (value: KeyOfGroup) => void,
+    isOver: () => boolean,
+    queue: Queue = 'copies',
+    rest: (next: KeyOfGroup) => Promise<void> = () => pause(this.#init.clock, 1)
+  ): Promise<boolean> {
     const { clock } = this.#init
     let looked = 0
     for (const value of values) {
       if (looked === KEYS_PER_LOOK) {
         this.#sendAll()
         await rest(value)
-        while (!isOver() && [...this.#recipients.values()].some(to => to[queue] > MAX_WAITING && !to.isSilent)) await pause(clock, 1)
+        while (!isOver() && [...this.#recipients.values()].some(to => to[queue] > MAX_WAITING && !to.isSilent)) {
+          await pause(clock, 1)
+        }
         if (isOver()) return false
         looked = 0
       }
@@ -245,7 +288,10 @@ export class Replicator {
   /** This node has stored a new value that it owns. Schedules its second copy. */
   stored (group: string, key: string): void {
     const { view, groups } = this.#init
-    if (!this.#isOpen || (this.#heir === undefined && (!view.hasSeveralKeepers || groups.get(group)?.hasCopies !== true))) return
+    if (
+      !this.#isOpen ||
+      (this.#heir === undefined && (!view.hasSeveralKeepers || groups.get(group)?.hasCopies !== true))
+    ) { return }
     const keys = this.#new.get(group)
     if (keys === undefined) this.#new.set(group, new Set([key]))
     else keys.add(key)
@@ -263,7 +309,10 @@ export class Replicator {
     this.#sendAll()
   }
 
-  /** Resolves when the second copy of a new value is there, or its member is found silent; undefined = there is nobody to wait for. */
+  /**
+   * Resolves when the second copy of a new value is there, or its member is found silent; undefined = there is nobody
+   * to wait for.
+   */
   copied (group: string, key: string): Promise<void> | undefined {
     const to = this.#recipientOf(group, key, false)
     if (to === undefined || to.isSilent) return undefined
@@ -271,10 +320,15 @@ export class Replicator {
     return within(this.#init.clock, COPY_PATIENCE, to.copied(group, key), () => { to.isSilent = true })
   }
 
-  /** Sends each holder of second copies a frame, even an empty one: the answer tells whether its bond with this node has ended. */
+  /**
+   * Sends each holder of second copies a frame, even an empty one: the answer tells whether its bond with this node has
+   * ended.
+   */
   readonly #check = (): void => {
     // a member that has left cleanly stays among the recipients until the ring changes again
-    const recipients = [...this.#recipients.values()].filter(({ id, hasCopies }) => hasCopies && this.#init.view.get(id) !== undefined)
+    const recipients = [...this.#recipients.values()].filter(
+      ({ id, hasCopies }) => hasCopies && this.#init.view.get(id) !== undefined
+    )
     this.#checkTimer = recipients.length === 0 ? undefined : this.#init.clock.setTimeout(this.#check, COPY_CHECK)
     for (const recipient of recipients) {
       for (const { group, key } of recipient.takeRefused()) this.#add(group, key)
@@ -282,7 +336,10 @@ export class Replicator {
     }
   }
 
-  /** Sends the second copies that belong at another member since the last sweep, and all those of members that may have lost theirs. */
+  /**
+   * Sends the second copies that belong at another member since the last sweep, and all those of members that may have
+   * lost theirs.
+   */
   async #sweep (): Promise<void> {
     const { self, view, groups } = this.#init
     const number = ++this.#sweeps
@@ -295,16 +352,24 @@ export class Replicator {
     const anew = new Set(this.#anew)
     // new values are sent in any case
     const isNew = new Map([...this.#new].map(([group, keys]) => [group, new Set(keys)]))
-    const hasAlways = (id: string, { group, key }: KeyOfGroup): boolean => before.length <= MOST_RINGS && before.every(rings => {
-      const [owner, second] = placement(rings.of(group), key, 2)
-      return owner === self && second === id
-    })
+    const hasAlways = (id: string, { group, key }: KeyOfGroup): boolean =>
+      before.length <= MOST_RINGS &&
+      before.every(rings => {
+        const [owner, second] = placement(rings.of(group), key, 2)
+        return owner === self && second === id
+      })
     const copied = new Map([...groups].filter(([, { hasCopies }]) => hasCopies && view.hasSeveralKeepers))
-    const isThrough = await this.#goThrough(inTurns(copied, false), value => {
-      const { group, key } = value
-      const to = this.#recipientOf(group, key, false)
-      if (to !== undefined && isNew.get(group)?.has(key) !== true && (anew.has(to.id) || !hasAlways(to.id, value))) to.add(group, key, false)
-    }, () => number !== this.#sweeps)
+    const isThrough = await this.#goThrough(
+      inTurns(copied, false),
+      value => {
+        const { group, key } = value
+        const to = this.#recipientOf(group, key, false)
+        if (to !== undefined && isNew.get(group)?.has(key) !== true && (anew.has(to.id) || !hasAlways(to.id, value))) {
+          to.add(group, key, false)
+        }
+      },
+      () => number !== this.#sweeps
+    )
     if (!isThrough) return
     this.#rings = [now]
     for (const id of anew) this.#anew.delete(id)
@@ -317,9 +382,16 @@ export class Replicator {
     return this.#others > 0 && [...this.#init.groups.values()].some(({ memory }) => memory.items > 0)
   }
 
-  /** Whether values wait for their new owners, or are being sent. False in the long pauses after three tries have failed. */
+  /**
+   * Whether values wait for their new owners, or are being sent. False in the long pauses after three tries have
+   * failed.
+   */
   get isPending (): boolean {
-    return this.#handOver?.controller.signal.aborted === false && !this.#handOver.isPausing && [...this.#init.groups.values()].some(({ memory }) => memory.hasMoved)
+    return (
+      this.#handOver?.controller.signal.aborted === false &&
+      !this.#handOver.isPausing &&
+      [...this.#init.groups.values()].some(({ memory }) => memory.hasMoved)
+    )
   }
 
   get #others (): number {
@@ -327,7 +399,10 @@ export class Replicator {
     return view.ids.filter(id => id !== self).length
   }
 
-  /** Hands over all that this node has, for it is about to stop. Never rejects; resolves when it is done, or its limits are reached. */
+  /**
+   * Hands over all that this node has, for it is about to stop. Never rejects; resolves when it is done, or its limits
+   * are reached.
+   */
   async finish ({ timeout, maxBytes }: HandOverLimits): Promise<void> {
     const handOver = new HandOver('stop', maxBytes, this.#room())
     const before = this.#handOver
@@ -367,7 +442,10 @@ export class Replicator {
     for (const recipient of this.#recipients.values()) recipient.endRest()
   }
 
-  /** Sends all values that this node owns to its heir, while this node goes on answering gets. Never rejects; resolves when it is done, or its limits are reached. */
+  /**
+   * Sends all values that this node owns to its heir, while this node goes on answering gets. Never rejects; resolves
+   * when it is done, or its limits are reached.
+   */
   async bequeath (heir: string, { timeout, maxBytes }: HandOverLimits): Promise<void> {
     this.#endHandOver()
     const handOver = this.#handOver = new HandOver('stop', maxBytes)
@@ -381,7 +459,11 @@ export class Replicator {
 
   async #bringAll (to: Recipient, handOver: HandOver): Promise<void> {
     const { signal } = handOver.controller
-    const estates = [...this.#init.groups].map(([group, { format, memory }]) => ({ group, format, estate: memory.estate() }))
+    const estates = [...this.#init.groups].map(([group, { format, memory }]) => ({
+      group,
+      format,
+      estate: memory.estate()
+    }))
     handOver.offered = estates.reduce((sum, { estate }) => sum + estate.size, 0)
     await to.bequeath(estates)
     // then key by key: the values that the heir refused, or that the bulk transfer left out
@@ -417,13 +499,16 @@ export class Replicator {
   }
 
   /**
-   * Limits the bytes of each full group that a stop hands over. The others may be full too: values that this node hardly used would evict ones that they use.
-   * There is no limit while values wait here for a new owner: a member that has just joined has room.
+   * Limits the bytes of each full group that a stop hands over. The others may be full too: values that this node
+   * hardly used would evict ones that they use. There is no limit while values wait here for a new owner: a member that
+   * has just joined has room.
    */
   #room (): Map<string, number> {
     const groups = [...this.#init.groups]
     const part = this.#others / (this.#others + 1)
-    const full = groups.some(([, { memory }]) => memory.hasMoved) ? [] : groups.filter(([, { memory }]) => memory.isFull)
+    const full = groups.some(([, { memory }]) => memory.hasMoved)
+      ? []
+      : groups.filter(([, { memory }]) => memory.isFull)
     return new Map(full.map(([group, { memory }]) => [group, memory.share * part]))
   }
 
@@ -499,7 +584,10 @@ export class Replicator {
     if (handOver.open > 0) await new Promise<void>(resolve => { handOver.onAnswered = resolve })
   }
 
-  /** Yields the values that wait for new owners, within the hand-over's byte limits. @param isMoved - false = the values that this node owns, for its heir */
+  /**
+   * Yields the values that wait for new owners, within the hand-over's byte limits.
+   * @param isMoved - false = the values that this node owns, for its heir
+   */
   * #due ({ maxBytes, room, bytes, given }: HandOver, isMoved = true): Generator<KeyOfGroup> {
     const left = new Map(room)
     let all = bytes
@@ -514,7 +602,9 @@ export class Replicator {
     }
   }
 
-  /** Keeps up contact with a new owner, so that this node may answer with the values that wait for it: see MovedLease. */
+  /**
+   * Keeps up contact with a new owner, so that this node may answer with the values that wait for it: see MovedLease.
+   */
   async #keepInTouch (id: string): Promise<void> {
     const { network, clock } = this.#init
     const lease = await network.peer(id).touch()
@@ -557,7 +647,11 @@ function pauseUnless (clock: Clock, ms: number, over: Promise<void>): Promise<vo
 }
 
 /** Yields one value of each group in turn, the most recently used first. */
-function * inTurns (groups: ReadonlyMap<string, CacheGroup<unknown>>, isMoved: boolean, heir?: string): Generator<KeyOfGroup & { readonly bytes: number }> {
+function * inTurns (
+  groups: ReadonlyMap<string, CacheGroup<unknown>>,
+  isMoved: boolean,
+  heir?: string
+): Generator<KeyOfGroup & { readonly bytes: number }> {
   const sources = Array.from(groups, ([group, { memory }]) => ({ group, keys: memory.keys(isMoved, heir) }))
   for (let source = sources.shift(); source !== undefined; source = sources.shift()) {
     const next = source.keys.next()

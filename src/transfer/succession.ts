@@ -1,11 +1,12 @@
-// Passes the ring place of a stopping member to a new process, its heir. A deploy starts new processes before it ends the old ones. So a process that joins an established cluster owns
-// nothing at first, and waits for such a place:
+// Passes the ring place of a stopping member to a new process, its heir. A deploy starts new processes before it ends
+// the old ones. So a process that joins an established cluster owns nothing at first, and waits for such a place:
 //
 //   newcomer ── ESTABLISHED: has the cluster been there for a while? ──► the first member that it meets
-//   member that is about to stop ── HEIR: are you to have my place? ──► newcomer, which is brought the values then; see replicator.ts
-//   member that is about to stop ── SUCCEED: take my place ──► newcomer, which tells all others so
+//   member that is about to stop ── HEIR: are you to have my place? ──► newcomer, which is brought the values then; see
+//   replicator.ts member that is about to stop ── SUCCEED: take my place ──► newcomer, which tells all others so
 //
-// Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a member dies, the newcomer takes a place of its own.
+// Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
+// member dies, the newcomer takes a place of its own.
 
 import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
@@ -34,13 +35,16 @@ export interface SuccessionInit {
 
 /** Processes that start together do so within this time. */
 const TOGETHER = 10_000
-/** A deploy ends an old process within this time after a new one has started: in Kubernetes, the new one has to pass its probes, and then the old one waits until traffic goes elsewhere. */
+/**
+ * A deploy ends an old process within this time after a new one has started: in Kubernetes, the new one has to pass its
+ * probes, and then the old one waits until traffic goes elsewhere.
+ */
 const PATIENCE = 60_000
 /** A member that has named its heir is off the ring within this time. */
 const HANDED_ON = 5_000
 /**
- * Time limit for the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy processes stand still for half a second and more, and without that answer
- * all members would move their values twice.
+ * Time limit for the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy
+ * processes stand still for half a second and more, and without that answer all members would move their values twice.
  */
 const DECIDING_TIMEOUT = MAX_STANDSTILL
 /** Time limit for each of several members without a place: some may be frozen, as serverless functions are. */
@@ -90,12 +94,18 @@ export class Succession {
     this.#stopTimer()
   }
 
-  /** Whether this node may publish its record yet. If it did so too early: 1. it is announced with a place; 2. it turns out that it has none; 3. values have gone to and fro. */
+  /**
+   * Whether this node may publish its record yet. If it did so too early: 1. it is announced with a place; 2. it turns
+   * out that it has none; 3. values have gone to and fro.
+   */
   get mayBeAnnounced (): boolean {
     return this.#state !== 'alone'
   }
 
-  /** To be called before this node sends a peer its record. Resolves when this node knows whether it has a place, unless the peer runs another application; never rejects. */
+  /**
+   * To be called before this node sends a peer its record. Resolves when this node knows whether it has a place, unless
+   * the peer runs another application; never rejects.
+   */
   async meet (id: string): Promise<void> {
     // a member that knows the address may come before this node takes part
     if (this.#init.isFlexible && this.#startedAt === Infinity) await this.#started.promise
@@ -108,10 +118,13 @@ export class Succession {
     const { network, log, self, take } = this.#init
     const age = this.isEstablished
       ? 'new'
-      : await network.peer(id).call(ESTABLISHED, self.app ?? '', { timeout: DECIDING_TIMEOUT }).catch((err: unknown) => {
-        log('%s does not say for how long it has been there - %e', id, err)
-        return 'new'
-      })
+      : await network
+        .peer(id)
+        .call(ESTABLISHED, self.app ?? '', { timeout: DECIDING_TIMEOUT })
+        .catch((err: unknown) => {
+          log('%s does not say for how long it has been there - %e', id, err)
+          return 'new'
+        })
     if (this.#state !== 'alone' || age === 'other') return
     this.#state = age === 'old' ? 'waits' : 'placed'
     if (age === 'new') return
@@ -155,7 +168,8 @@ export class Succession {
   async succeed (from: string, place: RingPlace): Promise<boolean> {
     if (!this.#isFor(from, place.weight)) return false
     await this.#take(place)
-    // 1. this node takes the place; 2. it begins to stop, or has stopped, and gives the place up; 3. the timer would put it on the ring again
+    // 1. this node takes the place; 2. it begins to stop, or has stopped, and gives the place up; 3. the timer would
+    //    put it on the ring again
     if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#look(HANDED_ON)
     return true
   }
@@ -168,21 +182,34 @@ export class Succession {
     return this.#first(HEIR, this.#place.weight, this.#waiting)
   }
 
-  /** Resolves when another member has this node's place, or no member takes it in time; never rejects. @param heir - see {@link findHeir} */
+  /**
+   * Resolves when another member has this node's place, or no member takes it in time; never rejects.
+   * @param heir - see {@link findHeir}
+   */
   async handOn (heir: string | undefined): Promise<void> {
     const { clock, network } = this.#init
-    if (heir === undefined) await within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#place, this.#waiting), () => {})
-    else await this.#first(SUCCEED, this.#place, [heir], network.peer(heir).isSilent ? ANSWER_TIMEOUT : DECIDING_TIMEOUT)
+    if (heir === undefined) {
+      await within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#place, this.#waiting), () => {})
+    } else {
+      await this.#first(SUCCEED, this.#place, [heir], network.peer(heir).isSilent ? ANSWER_TIMEOUT : DECIDING_TIMEOUT)
+    }
   }
 
   get #waiting (): string[] {
     const { isFlexible, view, self } = this.#init
     if (!isFlexible || !this.#hasPlace) return []
-    return view.members.flatMap(({ weight, peerId }) => weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []).slice(0, MOST_ASKED)
+    return view.members
+      .flatMap(({ weight, peerId }) => (weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []))
+      .slice(0, MOST_ASKED)
   }
 
   /** Asks the members one after the other, and returns the first that says yes. */
-  async #first<Q> (message: Message<Q, boolean>, question: Q, ids: readonly string[], timeout = ids.length === 1 ? LEAVE_TIMEOUT : ANSWER_TIMEOUT): Promise<string | undefined> {
+  async #first<Q>(
+    message: Message<Q, boolean>,
+    question: Q,
+    ids: readonly string[],
+    timeout = ids.length === 1 ? LEAVE_TIMEOUT : ANSWER_TIMEOUT
+  ): Promise<string | undefined> {
     const { network, log } = this.#init
     for (const id of ids) {
       try {
@@ -194,12 +221,17 @@ export class Succession {
     return undefined
   }
 
-  /** To be called when a member has joined, left or died. The values of one that has died are lost, so this node need not wait for its place. */
+  /**
+   * To be called when a member has joined, left or died. The values of one that has died are lost, so this node need
+   * not wait for its place.
+   */
   membersChanged (how: 'join' | 'leave' | 'fail'): void {
     const { view } = this.#init
     // the predecessor may join again, and then its second copies follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
-    if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && !view.hasKeepers))) void this.#take(this.#init.self)
+    if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && !view.hasKeepers))) {
+      void this.#take(this.#init.self)
+    }
     // a process that had this place is there again
     else if (this.#state === 'placed' && this.#timer === undefined && !this.#isOnRing) this.#look(HANDED_ON)
   }
@@ -209,10 +241,15 @@ export class Succession {
     return this.#place.name === self.name || view.holder(this.#place.name) === self.id
   }
 
-  /** Waits for a place, but only briefly if the ring is empty: the members with places may have gone before this node saw them. */
+  /**
+   * Waits for a place, but only briefly if the ring is empty: the members with places may have gone before this node
+   * saw them.
+   */
   #wait (): void {
     this.#stopTimer()
-    this.#timer = this.#init.clock.setTimeout(() => { this.#look(this.#init.view.hasKeepers ? PATIENCE - HANDED_ON : 0) }, HANDED_ON)
+    this.#timer = this.#init.clock.setTimeout(() => {
+      this.#look(this.#init.view.hasKeepers ? PATIENCE - HANDED_ON : 0)
+    }, HANDED_ON)
   }
 
   /** After `ms`, this node takes a place of its own if it has none by then. */

@@ -1,7 +1,9 @@
-// Decides whether this member may take over a former owner's value. If this member knows of removals since the key changed hands, the
-// former owner has to have heard of each of them before it answers: then its value is newer than those removals.
+// Decides whether this member may take over a former owner's value. If this member knows of removals since the key
+// changed hands, the former owner has to have heard of each of them before it answers: then its value is newer than
+// those removals.
 //
-//   1. a key is set, and so its old value removed; 2. a member joins, and learns of that; 3. it owns the key, and comes for the new value
+//   1. a key is set, and so its old value removed; 2. a member joins, and learns of that; 3. it owns the key, and comes
+//      for the new value
 
 import { pause, within } from '../util/clock.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../util/constants.js'
@@ -13,7 +15,10 @@ import type { Others } from '../rpc/port.js'
 import type { RecentRemovals } from '../invalidation/removal-memory.js'
 import type { Logger } from '@libp2p/interface'
 
-/** Whether this node may take over a value with these tags. Valid only for a value that was requested after this function was returned. */
+/**
+ * Whether this node may take over a value with these tags. Valid only for a value that was requested after this
+ * function was returned.
+ */
 export type MayTake = (tags: readonly string[]) => boolean
 
 export interface TakeOverCheckInit {
@@ -23,13 +28,19 @@ export interface TakeOverCheckInit {
   log: Logger
 }
 
-/** For how many members this node remembers which removals they had heard of, at most 128 KiB each. Other members are asked again. */
+/**
+ * For how many members this node remembers which removals they had heard of, at most 128 KiB each. Other members are
+ * asked again.
+ */
 const MAX_REMEMBERED = 64
 
 /** How many removals travel with a value's second copy: this many each for its key, each tag and its group. */
 const TOLD_WITH_COPY = 32
 
-/** How many removals travel with a batch of values at most. More would split the frame, and other frames would overtake it. */
+/**
+ * How many removals travel with a batch of values at most. More would split the frame, and other frames would overtake
+ * it.
+ */
 const TOLD_WITH_ALL = 1_000
 
 /** Milliseconds between two questions to the same member, because an answer may list thousands of removals. */
@@ -72,10 +83,23 @@ export class TakeOverCheck {
     this.#init = init
   }
 
-  /** @param movedAt - when member `id` lost the key @param timeout - for its list of removals @param known - the value's tags, if seen before @returns undefined if its value may be a removed one */
-  of (id: string, group: string, key: string, movedAt: number, timeout: number, known: readonly string[] = []): MayTake | undefined | Promise<MayTake | undefined> {
+  /**
+   * @param movedAt - when member `id` lost the key
+   * @param timeout - for its list of removals
+   * @param known - the value's tags, if seen before
+   * @returns undefined if its value may be a removed one
+   */
+  of (
+    id: string,
+    group: string,
+    key: string,
+    movedAt: number,
+    timeout: number,
+    known: readonly string[] = []
+  ): MayTake | undefined | Promise<MayTake | undefined> {
     const { recent } = this.#init
-    // 1. this member confirms a removal; 2. the key is its own from now on; 3. the former owner, which has not heard yet, is asked for the value
+    // 1. this member confirms a removal; 2. the key is its own from now on; 3. the former owner, which has not heard
+    //    yet, is asked for the value
     const since = movedAt - MISSED_MARGIN
     const mayTake = (heard: Heard): MayTake => tags => heard.hasAll(recent.tickets(group, key, tags, since))
     const removed = recent.tickets(group, key, known, since)
@@ -84,7 +108,9 @@ export class TakeOverCheck {
     if (heard.hasAll(removed)) return mayTake(heard)
     // the member had not heard of these removals when last asked; do not ask it again for each key
     if (recent.lastOf(group, key, known) < heard.askedAt) return undefined
-    return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, known, since))).then(heard => heard && mayTake(heard))
+    return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, known, since))).then(
+      heard => heard && mayTake(heard)
+    )
   }
 
   /** Asks a member which removals it has heard of by now; undefined if it does not answer. */
@@ -100,7 +126,8 @@ export class TakeOverCheck {
   }
 
   /**
-   * Returns the removals to send with a batch of this node's own values: those heard of lately, skipping the first `told` notes; and how many notes were ever written.
+   * Returns the removals to send with a batch of this node's own values: those heard of lately, skipping the first
+   * `told` notes; and how many notes were ever written.
    *
    * @returns undefined = there are too many, so each value has to carry its own removals
    */
@@ -111,34 +138,49 @@ export class TakeOverCheck {
   }
 
   /**
-   * Whether the owner had heard of all removals of a value that this node heard of within MISSED_MARGIN. Older ones need no check: a member that is told of a removal tells the owner sooner than that.
-   * The newest alone is not enough: 1. this node removes the value; 2. it hears of many older removals, late; 3. the owner, which had heard only of those, has sent the value.
+   * Whether the owner had heard of all removals of a value that this node heard of within MISSED_MARGIN. Older ones
+   * need no check: a member that is told of a removal tells the owner sooner than that. The newest alone is not enough:
+   * 1. this node removes the value; 2. it hears of many older removals, late; 3. the owner, which had heard only of
+   * those, has sent the value.
    */
   isUpToDate (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
-    // 1. this node hears of a removal; 2. it drops everything, and what it knew with it; 3. the owner, which has not heard yet, sends the value
+    // 1. this node hears of a removal; 2. it drops everything, and what it knew with it; 3. the owner, which has not
+    //    heard yet, sends the value
     return this.#init.recent.knowsSince(this.#lately) && this.#heardLately(group, key, tags).every(isHeard)
   }
 
-  /** Whether {@link isUpToDate} holds for every value of a group. That spares an heir six hashes for each value that it takes in. */
+  /**
+   * Whether {@link isUpToDate} holds for every value of a group. That spares an heir six hashes for each value that it
+   * takes in.
+   */
   areAllUpToDate (group: string): boolean {
     return this.#init.recent.isUntouched(group, this.#lately)
   }
 
-  /** Whether a former owner's value is newer than all its removals that this node knows of. @param isHeard - whether the former owner had heard of a removal before it sent the value */
+  /**
+   * Whether a former owner's value is newer than all its removals that this node knows of.
+   * @param isHeard - whether the former owner had heard of a removal before it sent the value
+   */
   hasOutlived (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     const { recent, clock } = this.#init
-    return recent.knowsSince(clock.now() - TAKE_OVER_WINDOW) && recent.newest(group, key, tags, -Infinity, Infinity).every(isHeard)
+    return (
+      recent.knowsSince(clock.now() - TAKE_OVER_WINDOW) &&
+      recent.newest(group, key, tags, -Infinity, Infinity).every(isHeard)
+    )
   }
 
   /**
-   * Whether this node can name each removal of a value since a time. 1. It removes a value that lies in a folder; 2. other keys are set so often that it forgets
-   * that removal; 3. the value is read at last.
+   * Whether this node can name each removal of a value since a time. 1. It removes a value that lies in a folder; 2.
+   * other keys are set so often that it forgets that removal; 3. the value is read at last.
    */
   remembersAll (group: string, key: string, tags: readonly string[], since: number): boolean {
     return this.#init.recent.tickets(group, key, tags, since) !== undefined
   }
 
-  /** Whether a value was removed so often lately that the owner may have heard of more removals than it sends with a copy. */
+  /**
+   * Whether a value was removed so often lately that the owner may have heard of more removals than it sends with a
+   * copy.
+   */
   mayBeCut (group: string, key: string, tags: readonly string[]): boolean {
     return this.#heardLately(group, key, tags).length >= TOLD_WITH_COPY
   }
@@ -151,8 +193,16 @@ export class TakeOverCheck {
     return this.#init.recent.newest(group, key, tags, this.#lately, Infinity)
   }
 
-  /** Asks a member, and asks again if the question was already under way: it may predate the removal. @returns undefined if the member has not heard enough, or answers too late */
-  async #whenAsked (id: string, since: number, timeout: number, isEnough: (heard: Heard) => boolean): Promise<Heard | undefined> {
+  /**
+   * Asks a member, and asks again if the question was already under way: it may predate the removal.
+   * @returns undefined if the member has not heard enough, or answers too late
+   */
+  async #whenAsked (
+    id: string,
+    since: number,
+    timeout: number,
+    isEnough: (heard: Heard) => boolean
+  ): Promise<Heard | undefined> {
     const { clock } = this.#init
     const begin = clock.now()
     for (;;) {

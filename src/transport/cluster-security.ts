@@ -1,11 +1,23 @@
-// Decides who may connect to a cluster's libp2p node: holders of its secret, and the peers of an allow list. The secret is checked, stretched and never shown.
+// Decides who may connect to a cluster's libp2p node: holders of its secret, and the peers of an allow list. The secret
+// is checked, stretched and never shown.
 
 import { InvalidParametersError, serviceCapabilities } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { hkdfSync, scrypt } from 'node:crypto'
 import { isUint8Array } from 'node:util/types'
 import { systemClock } from '../util/clock.js'
-import { DEFAULT_CLUSTER, MAX_SECRETS, MIN_SECRET_BYTES, FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../util/constants.js'
+import {
+  DEFAULT_CLUSTER,
+  MAX_SECRETS,
+  MIN_SECRET_BYTES,
+  FLEETING_BURST,
+  FLEETING_PER_SECOND,
+  FLEETING_TIME,
+  MAX_FLEETING_HOSTS,
+  MAX_LOGGED_REFUSALS,
+  MAX_PENDING_PER_HOST,
+  REFUSAL_LOG_INTERVAL
+} from '../util/constants.js'
 import { LeanEncrypter, noiseCrypto } from './noise.js'
 import { hostIn, isPeerId, parsePeerId } from '../rpc/addresses.js'
 import { nameOption, optionsObject, refuse } from '../api/validation.js'
@@ -13,7 +25,17 @@ import { LeakyCount, putLast } from '../util/limits.js'
 import { limitHandshake } from './early-limits.js'
 import type { FolderKey } from '../transfer/folder/sealed-file.js'
 import type { Secret } from '../api/types/groupcache.js'
-import type { ConnectionEncrypter, ConnectionGater, MessageStream, PeerId, SecureConnectionOptions, SecuredConnection, Logger, MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import type {
+  ConnectionEncrypter,
+  ConnectionGater,
+  MessageStream,
+  PeerId,
+  SecureConnectionOptions,
+  SecuredConnection,
+  Logger,
+  MultiaddrConnection,
+  Upgrader
+} from '@libp2p/interface'
 import type { ComponentLogger, Metrics, PrivateKey } from '@libp2p/interface'
 import type { NoiseComponents, NoiseInit } from '@libp2p/noise'
 import type { Clock } from '../util/clock.js'
@@ -43,7 +65,10 @@ export interface ClusterSecurity {
 
 const folderKeys = new WeakMap<ConnectionEncrypter, FolderKey>()
 
-/** The keys that open a node's folder: one for each secret that its connections have. The first key encrypts what is written. */
+/**
+ * The keys that open a node's folder: one for each secret that its connections have. The first key encrypts what is
+ * written.
+ */
 export function folderKeysOf (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): FolderKey[] {
   return [...upgrader.getConnectionEncrypters().values()].flatMap(encrypter => folderKeys.get(encrypter) ?? [])
 }
@@ -55,7 +80,9 @@ export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<
 }
 
 /** Like {@link clusterSecurity}, plus `mayJoin`: whether a peer may be a member at all. */
-export async function secureCluster (init: ClusterSecurityInit): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
+export async function secureCluster (
+  init: ClusterSecurityInit
+): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
   const known = optionsObject<ClusterSecurityInit>('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
   const secrets = secretsOption(known.secret)
@@ -98,7 +125,11 @@ function idOf (peer: unknown): string {
   return id.toString()
 }
 
-/** A Noise handshake that succeeds only between two holders of one secret. Multistream agrees on the secret, by its public id; the prologue proves that both have it. @internal */
+/**
+ * A Noise handshake that succeeds only between two holders of one secret. Multistream agrees on the secret, by its
+ * public id; the prologue proves that both have it.
+ * @internal
+ */
 export class KeyedNoise implements ConnectionEncrypter {
   readonly [Symbol.toStringTag] = 'groupcache/noise'
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
@@ -146,16 +177,25 @@ export function secretsOption (value: unknown): Uint8Array[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) return [secretOption('secret', value)]
   if (value.length === 0 || value.length > MAX_SECRETS) {
-    throw new InvalidParametersError(`secret: expected 1 to ${MAX_SECRETS} secrets in the array, got an array of ${value.length}`)
+    throw new InvalidParametersError(
+      `secret: expected 1 to ${MAX_SECRETS} secrets in the array, got an array of ${value.length}`
+    )
   }
   return Array.from(value, (each, i) => secretOption(`secret ${i + 1} of ${value.length}`, each))
 }
 
 function secretOption (what: string, value: unknown): Uint8Array {
   // all lone surrogates become the same bytes
-  const bytes = typeof value === 'string' && value.isWellFormed() ? Buffer.from(value) : isUint8Array(value) ? Uint8Array.from(value) : undefined
+  const bytes =
+    typeof value === 'string' && value.isWellFormed()
+      ? Buffer.from(value)
+      : isUint8Array(value)
+        ? Uint8Array.from(value)
+        : undefined
   if (bytes === undefined || bytes.length < MIN_SECRET_BYTES) {
-    throw new InvalidParametersError(`${what}: expected a well-formed string or a Uint8Array of at least ${MIN_SECRET_BYTES} bytes, got ${kindOf(value)}${bytes === undefined ? '' : ` of ${bytes.length} bytes`}`)
+    throw new InvalidParametersError(
+      `${what}: expected a well-formed string or a Uint8Array of at least ${MIN_SECRET_BYTES} bytes, got ${kindOf(value)}${bytes === undefined ? '' : ` of ${bytes.length} bytes`}`
+    )
   }
   return bytes
 }
@@ -171,7 +211,8 @@ function kindOf (value: unknown): string {
 
 /**
  * Makes guessing expensive, by scrypt with the cluster's name as salt: nodes of another cluster do not get in with
- * the same secret, and a search for one cluster's secret does not serve for others. Takes a quarter of a second, in another thread.
+ * the same secret, and a search for one cluster's secret does not serve for others. Takes a quarter of a second, in
+ * another thread.
  */
 export async function stretch (secret: Uint8Array, cluster: string): Promise<SecretKey> {
   const key = await new Promise<Buffer>((resolve, reject) => {
@@ -181,11 +222,15 @@ export async function stretch (secret: Uint8Array, cluster: string): Promise<Sec
       else resolve(derived)
     })
   })
-  const derive = (purpose: string, bytes: number): Uint8Array => new Uint8Array(hkdfSync('sha256', key, '', `groupcache ${purpose} 1`, bytes))
+  const derive = (purpose: string, bytes: number): Uint8Array =>
+    new Uint8Array(hkdfSync('sha256', key, '', `groupcache ${purpose} 1`, bytes))
   return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }
 }
 
-/** Admits the peers that `allow` lists, logs the others, and makes a host wait if its connections keep failing or ending at once. */
+/**
+ * Admits the peers that `allow` lists, logs the others, and makes a host wait if its connections keep failing or ending
+ * at once.
+ */
 export class Gate {
   /** libp2p hands out loggers only when it is being built. */
   log: Logger | undefined
@@ -220,7 +265,10 @@ export class Gate {
     return this.#allowed?.has(id) ?? true
   }
 
-  /** Keeps one host from taking all the places for handshakes. @returns whether the connection may begin its handshake */
+  /**
+   * Keeps one host from taking all the places for handshakes.
+   * @returns whether the connection may begin its handshake
+   */
   #begin (connection: MultiaddrConnection): boolean {
     const host = hostIn(connection.remoteAddr)
     const pending = this.#pending.get(host) ?? 0
@@ -285,7 +333,9 @@ export class Fleeting {
     this.#clock = clock
   }
 
-  /** Whether the host may try one more connection. Handshakes under way do not count, because most come from members. */
+  /**
+   * Whether the host may try one more connection. Handshakes under way do not count, because most come from members.
+   */
   mayTry (host: string): boolean {
     return (this.#spent.get(host)?.left(this.#clock.now()) ?? 0) <= FLEETING_BURST - 1
   }
@@ -298,7 +348,10 @@ export class Fleeting {
   }
 }
 
-/** Decides when the log tells of a refusal: once in a while for each address, so that an attacker does not fill the disk. */
+/**
+ * Decides when the log tells of a refusal: once in a while for each address, so that an attacker does not fill the
+ * disk.
+ */
 export class RefusalLog {
   readonly #clock: Clock
   /** When each address was last logged, the oldest first, and how often it was refused since. */

@@ -1,12 +1,18 @@
-// Limits what a peer may send before it is authenticated, or before a stream's protocol is chosen. libp2p reads a protocol negotiation a byte at a time, as long as
-// input is left, and no timer runs meanwhile: 250 KiB of an endless length prefix, or of useless proposals, block the process for
-// seconds. Nor does libp2p limit the bytes of a handshake.
+// Limits what a peer may send before it is authenticated, or before a stream's protocol is chosen. libp2p reads a
+// protocol negotiation a byte at a time, as long as input is left, and no timer runs meanwhile: 250 KiB of an endless
+// length prefix, or of useless proposals, block the process for seconds. Nor does libp2p limit the bytes of a
+// handshake.
 //
-// libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a connection, a stream, and a node's
-// upgrader. It leaves alone any object whose internals are not as expected.
+// libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a
+// connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
 import { isUint8ArrayList } from 'uint8arraylist'
-import { MAX_HANDSHAKE_BYTES, MAX_NEGOTIATION_BYTES, MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../util/constants.js'
+import {
+  MAX_HANDSHAKE_BYTES,
+  MAX_NEGOTIATION_BYTES,
+  MAX_NEGOTIATION_LENGTH,
+  MAX_NEGOTIATION_MESSAGES
+} from '../util/constants.js'
 import { ProtocolViolationError } from '../api/errors.js'
 import { lapsed } from './lapsed.js'
 import { consumeAtOnce } from './lists.js'
@@ -31,8 +37,9 @@ export interface NegotiationLimits {
 }
 
 /**
- * Limits the protocol negotiation on a stream; call it before anything is sent. It neither changes nor delays data. It adds no 'message' listener, because libp2p
- * buffers data only while there is none, and that buffer bridges the time between the choice and the protocol's handler.
+ * Limits the protocol negotiation on a stream; call it before anything is sent. It neither changes nor delays data. It
+ * adds no 'message' listener, because libp2p buffers data only while there is none, and that buffer bridges the time
+ * between the choice and the protocol's handler.
  */
 export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }: NegotiationLimits): void {
   const known = stream as unknown as Partial<KnownStream>
@@ -43,7 +50,8 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
   if (isUint8ArrayList(known.readBuffer)) consumeAtOnce(known.readBuffer.constructor as typeof Uint8ArrayList)
   const { onData, send } = known
   const negotiation = new Negotiation(isHandled)
-  const isOver = (): boolean => known.protocol === undefined ? negotiation.isOver : known.protocol !== '' && !known.protocol.startsWith(IDENTIFY)
+  const isOver = (): boolean =>
+    known.protocol === undefined ? negotiation.isOver : known.protocol !== '' && !known.protocol.startsWith(IDENTIFY)
   if (isOver()) return
   let bytes = 0
   const say = (data: Bytes): boolean => {
@@ -61,7 +69,9 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
     if (!negotiation.isProposing && known.send === say) known.send = send
     // libp2p buffers incoming data until its own answer is sent, which a peer prevents by not reading
     const isAnswering = !negotiation.isOver || stream.direction === 'inbound'
-    if (isAnswering && known.protocol === '' && (bytes += data.byteLength) > MAX_NEGOTIATION_BYTES) throw new ProtocolViolationError(`more than ${MAX_NEGOTIATION_BYTES} bytes on a stream without a protocol`)
+    if (isAnswering && known.protocol === '' && (bytes += data.byteLength) > MAX_NEGOTIATION_BYTES) {
+      throw new ProtocolViolationError(`more than ${MAX_NEGOTIATION_BYTES} bytes on a stream without a protocol`)
+    }
   }
   const mayPass = (data: Bytes): boolean => {
     try {
@@ -81,15 +91,23 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
 }
 
 function isKnown (stream: Partial<KnownStream>): stream is KnownStream {
-  return typeof stream.onData === 'function' && typeof stream.send === 'function' && typeof stream.readBuffer?.byteLength === 'number' && typeof stream.readBuffer[Symbol.iterator] === 'function'
+  return (
+    typeof stream.onData === 'function' &&
+    typeof stream.send === 'function' &&
+    typeof stream.readBuffer?.byteLength === 'number' &&
+    typeof stream.readBuffer[Symbol.iterator] === 'function'
+  )
 }
 
-// Follows a protocol negotiation in the format of multistream-select: messages of length (varint) · text · newline. The end that speaks
-// first proposes protocols until the other end repeats the last proposal. All later bytes belong to the chosen protocol.
+// Follows a protocol negotiation in the format of multistream-select: messages of length (varint) · text · newline. The
+// end that speaks first proposes protocols until the other end repeats the last proposal. All later bytes belong to the
+// chosen protocol.
 /** The form in which libp2p passes sent and received data. */
 export type Bytes = Uint8Array | Iterable<Uint8Array> & { byteLength: number }
 
-/** Prefix of the identify protocols. libp2p reads their messages in the same slow way, so the limits cover those, too. */
+/**
+ * Prefix of the identify protocols. libp2p reads their messages in the same slow way, so the limits cover those, too.
+ */
 const IDENTIFY = '/ipfs/id/'
 
 export class Negotiation {
@@ -129,7 +147,9 @@ export class Negotiation {
         this.#isOver = true
         return
       }
-      if (++this.#count > MAX_NEGOTIATION_MESSAGES) throw new ProtocolViolationError(`more than ${MAX_NEGOTIATION_MESSAGES} messages to choose a protocol`)
+      if (++this.#count > MAX_NEGOTIATION_MESSAGES) {
+        throw new ProtocolViolationError(`more than ${MAX_NEGOTIATION_MESSAGES} messages to choose a protocol`)
+      }
     }
   }
 }
@@ -145,7 +165,11 @@ class Messages {
   #measure (byte: number): void {
     this.#left += (byte & 0x7f) * 2 ** (7 * this.#lengthBytes++)
     this.#isText = byte < 0x80
-    if (!this.#isText && this.#lengthBytes === MAX_NEGOTIATION_LENGTH) throw new ProtocolViolationError(`a length of more than ${MAX_NEGOTIATION_LENGTH} bytes where a protocol is chosen`)
+    if (!this.#isText && this.#lengthBytes === MAX_NEGOTIATION_LENGTH) {
+      throw new ProtocolViolationError(
+        `a length of more than ${MAX_NEGOTIATION_LENGTH} bytes where a protocol is chosen`
+      )
+    }
   }
 
   #take (bytes: Uint8Array): number {
@@ -176,10 +200,17 @@ class Messages {
   }
 }
 
-// ---- on a connection: the two ends agree on an encryption, and those of other versions of libp2p on a multiplexer as well ----
+// ---- on a connection: the two ends agree on an encryption, and those of other versions of libp2p on a multiplexer as
+// well ----
 
-/** What is relied on of `libp2p` 3, beside the public interface: each of these methods negotiates a protocol on the connection that it is given. */
-type KnownUpgrader = Record<typeof ENCRYPTIONS[number] | typeof MULTIPLEXERS[number], (connection: MessageStream, ...rest: unknown[]) => unknown>
+/**
+ * What is relied on of `libp2p` 3, beside the public interface: each of these methods negotiates a protocol on the
+ * connection that it is given.
+ */
+type KnownUpgrader = Record<
+  (typeof ENCRYPTIONS)[number] | (typeof MULTIPLEXERS)[number],
+  (connection: MessageStream, ...rest: unknown[]) => unknown
+>
 
 const ENCRYPTIONS = ['_encryptInbound', '_encryptOutbound'] as const
 const MULTIPLEXERS = ['_multiplexInbound', '_multiplexOutbound'] as const
@@ -224,8 +255,9 @@ export function limitHandshake (connection: MultiaddrConnection): HandshakeLimit
   let bytes = 0
   receiver.onData = data => {
     bytes += data.byteLength
-    if (bytes > MAX_HANDSHAKE_BYTES) connection.abort(new ProtocolViolationError(`more than ${MAX_HANDSHAKE_BYTES} bytes in a handshake`))
-    else onData.call(receiver, data)
+    if (bytes > MAX_HANDSHAKE_BYTES) {
+      connection.abort(new ProtocolViolationError(`more than ${MAX_HANDSHAKE_BYTES} bytes in a handshake`))
+    } else onData.call(receiver, data)
   }
   return {
     end: () => { receiver.onData = onData },

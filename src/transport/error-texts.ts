@@ -2,36 +2,52 @@
 
 import { ListenError } from '../api/errors.js'
 
-/** Noise's message when another peer answers than the expected one. libp2p passes it on as an EncryptionFailedError without a cause. */
+/**
+ * Noise's message when another peer answers than the expected one. libp2p passes it on as an EncryptionFailedError
+ * without a cause.
+ */
 const SOMEBODY_ELSE = /^Payload identity key (\S+) does not match expected remote identity key/
 
-/** Whether every address that was tried refused the connection, or is somebody else's now: the peer does not listen there any more. */
+/**
+ * Whether every address that was tried refused the connection, or is somebody else's now: the peer does not listen
+ * there any more.
+ */
 export function isRefusal (err: unknown): boolean {
   if (err instanceof AggregateError) return err.errors.length > 0 && err.errors.every(isRefusal)
   if (!(err instanceof Error)) return false
-  return (err as NodeJS.ErrnoException).code === 'ECONNREFUSED' || SOMEBODY_ELSE.test(err.message) || isRefusal(err.cause)
+  return (
+    (err as NodeJS.ErrnoException).code === 'ECONNREFUSED' || SOMEBODY_ELSE.test(err.message) || isRefusal(err.cause)
+  )
 }
 
 /**
- * Drops from a dial error the addresses at which this node itself answered. Members with the same fixed port all announce the same loopback address, and
- * a failure there says nothing about a peer on another host.
+ * Drops from a dial error the addresses at which this node itself answered. Members with the same fixed port all
+ * announce the same loopback address, and a failure there says nothing about a peer on another host.
  *
  * @param self - this node's id
  */
 export function withoutOwnAnswers (err: unknown, self: string): unknown {
   const isOwn = (each: unknown): boolean => each instanceof Error && SOMEBODY_ELSE.exec(each.message)?.[1] === self
-  if (!(err instanceof AggregateError)) return isOwn(err) ? new Error('this node itself is at the only address that could be tried') : err
+  if (!(err instanceof AggregateError)) {
+    return isOwn(err) ? new Error('this node itself is at the only address that could be tried') : err
+  }
   const others = err.errors.filter(each => !isOwn(each))
   if (others.length === err.errors.length) return err
   return others.length === 0 ? withoutOwnAnswers(err.errors[0], self) : new AggregateError(others, err.message)
 }
 
-/** Texts of libp2p's EncryptionFailedError, which keeps no cause: the ends share no encryption protocol, or their Noise prologues differ. */
+/**
+ * Texts of libp2p's EncryptionFailedError, which keeps no cause: the ends share no encryption protocol, or their Noise
+ * prologues differ.
+ */
 const HANDSHAKE_FAILURES = [/^Protocol selection failed/, /^handshake stage \d validation fail/]
 /** This node's own connection gater said no. */
 const DENIALS = ['DialDeniedError', 'ConnectionInterceptedError']
 
-/** Explains why a dial reached a peer and the connection was not allowed, and says what to check. @returns undefined when it failed for another reason: nobody is there, it did not answer, … */
+/**
+ * Explains why a dial reached a peer and the connection was not allowed, and says what to check.
+ * @returns undefined when it failed for another reason: nobody is there, it did not answer, …
+ */
 export function refusalReason (err: unknown): string | undefined {
   if (err instanceof AggregateError) {
     for (const each of err.errors) {
@@ -46,7 +62,11 @@ export function refusalReason (err: unknown): string | undefined {
   return 'the handshake failed: check that `secret` and `cluster` are the same on both nodes'
 }
 
-/** Turns libp2p's listen error into a ListenError with a reason for each address. libp2p's own message names a setting that we do not have, and lists the reasons with their stacks. @returns undefined for another error */
+/**
+ * Turns libp2p's listen error into a ListenError with a reason for each address. libp2p's own message names a setting
+ * that we do not have, and lists the reasons with their stacks.
+ * @returns undefined for another error
+ */
 export function listenErrorOf (err: unknown): ListenError | undefined {
   if (!(err instanceof Error) || err.name !== 'UnsupportedListenAddressesError') return undefined
   const lines = err.message.matchAll(/^\s*(\/\S+): (?:\w*Error: )?(.+)$/gm)

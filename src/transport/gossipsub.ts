@@ -12,7 +12,8 @@ import type { Connection, Logger, PeerId } from '@libp2p/interface'
 export const gossipsubSettings = {
   allowPublishToZeroTopicPeers: true,
   floodPublish: true,
-  // everybody is connected to everybody: a thin mesh is enough, and cuts the cost of a delivery to a quarter at 50 nodes
+  // everybody is connected to everybody: a thin mesh is enough, and cuts the cost of a delivery to a quarter at 50
+  // nodes
   D: 3,
   Dlo: 2,
   Dhi: 4,
@@ -20,14 +21,19 @@ export const gossipsubSettings = {
   Dscore: 1,
   Dlazy: 2,
   // recognises a duplicate before its signature is verified, which costs 0.2 ms
-  fastMsgIdFn: ({ from, seqno }: { from?: Uint8Array | null, seqno?: Uint8Array | null }) => `${latin1(from)}/${latin1(seqno)}`,
-  // gossipsub rewrites a tag each time that a peer leaves the mesh, and a peer can announce that thousands of times in one message
+  fastMsgIdFn: ({ from, seqno }: { from?: Uint8Array | null; seqno?: Uint8Array | null }) =>
+    `${latin1(from)}/${latin1(seqno)}`,
+  // gossipsub rewrites a tag each time that a peer leaves the mesh, and a peer can announce that thousands of times in
+  // one message
   tagMeshPeers: false,
   // by default, the score of a peer that has left takes up memory for an hour
   scoreParams: { IPColocationFactorWeight: 0, retainScore: 10 * 60_000 }
 }
 
-/** Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo an earlier renewal. */
+/**
+ * Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo
+ * an earlier renewal.
+ */
 const SETTLED_AFTER = 100
 
 /** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
@@ -41,9 +47,11 @@ export interface GossipLinksInit {
 }
 
 /**
- * 1. Two members have dialled each other, and have two connections; 2. the one that gossip goes over ends; 3. gossipsub takes the peer for gone, and
- * opens streams on new connections only. No news would pass between the two any more, as long as the other connection lasts. So this class announces
- * the remaining connection to gossipsub as if it were new, which changes nothing if gossipsub still has its streams.
+ * 1. Two members have dialled each other, and have two connections; 2. the one that gossip goes over ends; 3. gossipsub
+ *    takes the peer for gone, and
+ * opens streams on new connections only. No news would pass between the two any more, as long as the other connection
+ * lasts. So this class announces the remaining connection to gossipsub as if it were new, which changes nothing if
+ * gossipsub still has its streams.
  */
 export class GossipLinks {
   readonly #init: GossipLinksInit
@@ -65,17 +73,32 @@ export class GossipLinks {
   }
 
   readonly #onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => {
-    if (this.#connectionTo(remotePeer) !== undefined) this.#timers.after(SETTLED_AFTER, () => { void this.#renew(remotePeer) })
+    if (this.#connectionTo(remotePeer) !== undefined) {
+      this.#timers.after(SETTLED_AFTER, () => {
+        void this.#renew(remotePeer)
+      })
+    }
   }
 
   /**
-   * 1. Six hours pass without a new stream to a connected peer, and libp2p forgets which protocols it has; 2. the peer goes; 3. gossipsub, which is told
-   * by protocol, never hears of that, and keeps it in the mesh. So this method refreshes the records of connected peers.
+   * 1. Six hours pass without a new stream to a connected peer, and libp2p forgets which protocols it has; 2. the peer
+   *    goes; 3. gossipsub, which is told
+   * by protocol, never hears of that, and keeps it in the mesh. So this method refreshes the records of connected
+   * peers.
    */
   async #keepRecords (): Promise<void> {
-    const { components: { connectionManager, peerStore }, log } = this.#init
-    const peers = new Map(connectionManager.getConnections().map(({ remotePeer }) => [remotePeer.toString(), remotePeer]))
-    for (const peer of peers.values()) await peerStore.merge(peer, {}).catch((err: unknown) => { log('what is known of %p may be forgotten - %e', peer, err) })
+    const {
+      components: { connectionManager, peerStore },
+      log
+    } = this.#init
+    const peers = new Map(
+      connectionManager.getConnections().map(({ remotePeer }) => [remotePeer.toString(), remotePeer])
+    )
+    for (const peer of peers.values()) {
+      await peerStore.merge(peer, {}).catch((err: unknown) => {
+        log('what is known of %p may be forgotten - %e', peer, err)
+      })
+    }
   }
 
   async #renew (peer: PeerId): Promise<void> {
@@ -85,7 +108,11 @@ export class GossipLinks {
       const connection = this.#connectionTo(peer)
       if (connection === undefined) return
       // a Set, because all versions of the protocol share one topology
-      const topologies = new Set(pubsub.protocols.filter(protocol => protocols.includes(protocol)).flatMap(protocol => registrar.getTopologies(protocol)))
+      const topologies = new Set(
+        pubsub.protocols
+          .filter(protocol => protocols.includes(protocol))
+          .flatMap(protocol => registrar.getTopologies(protocol))
+      )
       for (const topology of topologies) await topology.onConnect?.(peer, connection)
     } catch (err) {
       log('gossip with %p may have ended - %e', peer, err)

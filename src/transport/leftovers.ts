@@ -1,4 +1,5 @@
-// Cleans up after libp2p: timers that outlive a stopped node, records of peers that have gone, and handles that keep a process running.
+// Cleans up after libp2p: timers that outlive a stopped node, records of peers that have gone, and handles that keep a
+// process running.
 
 import { lapsed } from './lapsed.js'
 import { systemClock } from '../util/clock.js'
@@ -8,16 +9,20 @@ import type { ComponentLogger, PeerId, PeerStore, Connection } from '@libp2p/int
 
 // ---- timers ----
 //
-// Two timers outlive a stop: gossipsub's heartbeat, and the address manager's delayed update of addresses. Each fires uselessly within a second, and until
-// then the process cannot end by itself. libp2p has no option for that, so this code clears them through private fields. If those
-// fields have changed, it touches nothing, and the process ends a second later.
+// Two timers outlive a stop: gossipsub's heartbeat, and the address manager's delayed update of addresses. Each fires
+// uselessly within a second, and until then the process cannot end by itself. libp2p has no option for that, so this
+// code clears them through private fields. If those fields have changed, it touches nothing, and the process ends a
+// second later.
 
 /** What is relied on of `@libp2p/gossipsub` 17 and of libp2p 3, beside the public interface. */
 interface Gossipsub { status?: { heartbeatTimeout?: NodeJS.Timeout } }
 interface Addresses { _updatePeerStoreAddresses: { stop: () => void } }
 
 /** Call this before a node stops. @returns a function that clears the timers; call it after the stop */
-export function leftoverTimers ({ pubsub, addressManager }: Pick<GroupcacheComponents, 'pubsub' | 'addressManager'>): () => void {
+export function leftoverTimers ({
+  pubsub,
+  addressManager
+}: Pick<GroupcacheComponents, 'pubsub' | 'addressManager'>): () => void {
   // gossipsub replaces `status` when it stops; until then this object holds the timer of the latest heartbeat
   const { status } = pubsub as unknown as Gossipsub
   const addresses = (addressManager as unknown as Partial<Addresses>)._updatePeerStoreAddresses
@@ -31,8 +36,9 @@ export function leftoverTimers ({ pubsub, addressManager }: Pick<GroupcacheCompo
 
 // ---- peers that have gone ----
 //
-// libp2p expires a peer's record only when that peer is looked up again. So processes that come and go with new ids would fill its peer store for as
-// long as the node runs, with 8 KiB each: the few bytes of a record keep alive the slab of memory that they were cut from.
+// libp2p expires a peer's record only when that peer is looked up again. So processes that come and go with new ids
+// would fill its peer store for as long as the node runs, with 8 KiB each: the few bytes of a record keep alive the
+// slab of memory that they were cut from.
 
 /** Milliseconds between two sweeps of the peer store. */
 export const SWEEP_INTERVAL = 60_000
@@ -79,8 +85,8 @@ export class GonePeers {
 
 // ---- what keeps a process running ----
 //
-// libp2p has no `unref()`, so this code unrefs each handle itself: sockets, three timers of gossipsub's, and one of yamux's. If a later
-// version keeps them elsewhere, the process runs on until the node is stopped.
+// libp2p has no `unref()`, so this code unrefs each handle itself: sockets, three timers of gossipsub's, and one of
+// yamux's. If a later version keeps them elsewhere, the process runs on until the node is stopped.
 
 /** What Node's servers, sockets and timers have in common. */
 interface Handle { ref?: () => void, unref?: () => void }
@@ -88,7 +94,11 @@ interface Handle { ref?: () => void, unref?: () => void }
 /** The libp2p components that hold such handles. */
 interface Parts extends Omit<GroupcacheComponents, 'pubsub'> {
   transportManager?: { getListeners?: () => Array<{ server?: Handle }> }
-  pubsub?: { directPeerInitial?: Handle | null, score?: { _backgroundInterval?: Handle }, status?: { heartbeatTimeout?: Handle } }
+  pubsub?: {
+    directPeerInitial?: Handle | null
+    score?: { _backgroundInterval?: Handle }
+    status?: { heartbeatTimeout?: Handle }
+  }
 }
 
 /** Milliseconds within which the first ping of a connection is usually answered. */
@@ -125,9 +135,14 @@ export class EventLoopHold {
     process.off('beforeExit', this.#onIdle)
   }
 
-  readonly #onConnection = ({ detail }: CustomEvent<Connection>): void => { for (const handle of handlesOf(detail)) handle.unref?.() }
+  readonly #onConnection = ({ detail }: CustomEvent<Connection>): void => {
+    for (const handle of handlesOf(detail)) handle.unref?.()
+  }
 
-  /** Runs when nothing else keeps the process alive. While a call waits, a timer keeps the event loop running, so that sockets are still read. */
+  /**
+   * Runs when nothing else keeps the process alive. While a call waits, a timer keeps the event loop running, so that
+   * sockets are still read.
+   */
   readonly #onIdle = (): void => { if (this.#isCalled()) setTimeout(() => {}, MOMENT) }
 
   #each (act: (handle: Handle) => void): void {
@@ -159,11 +174,32 @@ export class EventLoopHold {
   }
 }
 
-/** The handles of a connection: its socket, and yamux's pings. Their timer is out of reach, so `unref` stops the pings; members still probe each other. */
+/**
+ * The handles of a connection: its socket, and yamux's pings. Their timer is out of reach, so `unref` stops the pings;
+ * members still probe each other.
+ */
 function handlesOf (connection: Connection): Handle[] {
-  const { maConn, muxer } = connection as unknown as { maConn?: { socket?: Handle }, muxer?: { activePing?: unknown, keepAlive?: { start: () => void, stop: () => void } } }
+  const { maConn, muxer } = connection as unknown as {
+    maConn?: { socket?: Handle }
+    muxer?: { activePing?: unknown; keepAlive?: { start: () => void; stop: () => void } }
+  }
   const pings = muxer?.keepAlive
   // a pong to a ping that was stopped ends the connection
-  const stop = (): void => { if (muxer?.activePing === undefined) pings?.stop(); else systemClock.setTimeout(stop, FIRST_PING) }
-  return [maConn?.socket ?? {}, pings === undefined ? {} : { ref: () => { pings.start() }, unref: () => { systemClock.setTimeout(stop, FIRST_PING) } }]
+  const stop = (): void => {
+    if (muxer?.activePing === undefined) pings?.stop()
+    else systemClock.setTimeout(stop, FIRST_PING)
+  }
+  return [
+    maConn?.socket ?? {},
+    pings === undefined
+      ? {}
+      : {
+          ref: () => {
+            pings.start()
+          },
+          unref: () => {
+            systemClock.setTimeout(stop, FIRST_PING)
+          }
+        }
+  ]
 }

@@ -1,9 +1,9 @@
 // Yamux, gossipsub, and readers of length-prefixed messages collect incoming data in a Uint8ArrayList. That
-// list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the cost is
-// quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
+// list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the
+// cost is quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
 //
-// The package has no option for that. So this code replaces `consume` for all lists of a class by a faster method with the same
-// result, unless the lists' internals are not as expected.
+// The package has no option for that. So this code replaces `consume` for all lists of a class by a faster method with
+// the same result, unless the lists' internals are not as expected.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { lapsed } from './lapsed.js'
@@ -20,7 +20,10 @@ const FEW = 64
 
 const mended = new WeakSet<object>()
 
-/** Makes lists remove many parts in one step. Call this before any data arrives. @param List - an application's own libp2p has another class than this package */
+/**
+ * Makes lists remove many parts in one step. Call this before any data arrives.
+ * @param List - an application's own libp2p has another class than this package
+ */
 export function consumeAtOnce (List = Uint8ArrayList): void {
   const lists = List.prototype as unknown as KnownList
   if (mended.has(lists)) return

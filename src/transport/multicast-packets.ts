@@ -1,11 +1,12 @@
-// Limits that `multicast-dns` lacks. Its decoder trusts a record that claims to be longer than its packet, and starts over at the first byte, up to
-// 196,605 times: one datagram from anybody who reaches the port can end the process. And a timer asks the system for its interfaces, which throws when
-// no file descriptor is left.
+// Limits that `multicast-dns` lacks. Its decoder trusts a record that claims to be longer than its packet, and starts
+// over at the first byte, up to 196,605 times: one datagram from anybody who reaches the port can end the process. And
+// a timer asks the system for its interfaces, which throws when no file descriptor is left.
 //
-// Its socket also keeps the process running, which only the node's server should do: a script that calls `unref()` has to end.
+// Its socket also keeps the process running, which only the node's server should do: a script that calls `unref()` has
+// to end.
 //
-// The package has no options for that. So this file parses incoming packets itself, and replaces a method and a listener. It leaves
-// these two alone if they are not as expected.
+// The package has no options for that. So this file parses incoming packets itself, and replaces a method and a
+// listener. It leaves these two alone if they are not as expected.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { MAX_PACKET_PARTS } from '../util/constants.js'
@@ -22,7 +23,8 @@ const MOST_HOPS = 255
 const UPDATE_INTERVAL = 5_000
 
 /**
- * Call this in the tick in which `mdns` and `socket` were made, before a packet arrives. An error in a packet or in a listener becomes a `warning` event of `mdns`.
+ * Call this in the tick in which `mdns` and `socket` were made, before a packet arrives. An error in a packet or in a
+ * listener becomes a `warning` event of `mdns`.
  *
  * @param socket - the socket on which `mdns` listens
  */
@@ -55,15 +57,17 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
 }
 
 /**
- * Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. Each socket is bound for this process
- * alone: workers of node:cluster would share it, and each packet would reach only one worker.
+ * Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. Each
+ * socket is bound for this process alone: workers of node:cluster would share it, and each packet would reach only one
+ * worker.
  */
 export function socketsMadeBy (work: () => void): Socket[] {
   const sockets: Socket[] = []
   const onSocket = (message: unknown): void => {
     const { socket } = message as { socket: Socket }
     const bind = socket.bind.bind(socket)
-    socket.bind = ((port: number, address?: string, onBound?: () => void) => bind({ port, address, exclusive: true }, onBound)) as Socket['bind']
+    socket.bind = ((port: number, address?: string, onBound?: () => void) =>
+      bind({ port, address, exclusive: true }, onBound)) as Socket['bind']
     sockets.push(socket)
   }
   subscribe('udp.socket', onSocket)
@@ -112,8 +116,19 @@ const POINTER_MASK = 0x3fff
 /** @throws RangeError for a packet that is shorter than it says, or has more than MAX_PACKET_PARTS labels and texts */
 export function readPacket (bytes: Buffer): Packet {
   const reader = new PacketReader(bytes)
-  const [flags, questions, answers, authorities, additionals] = [2, 4, 6, 8, 10].map(at => bytes.readUInt16BE(at)) as [number, number, number, number, number]
-  const packet: Packet = { type: (flags & IS_RESPONSE) === 0 ? 'query' : 'response', questions: reader.questions(questions), answers: reader.records(answers), additionals: [] }
+  const [flags, questions, answers, authorities, additionals] = [2, 4, 6, 8, 10].map(at => bytes.readUInt16BE(at)) as [
+    number,
+    number,
+    number,
+    number,
+    number
+  ]
+  const packet: Packet = {
+    type: (flags & IS_RESPONSE) === 0 ? 'query' : 'response',
+    questions: reader.questions(questions),
+    answers: reader.records(answers),
+    additionals: []
+  }
   reader.records(authorities)
   packet.additionals = reader.records(additionals)
   return packet
@@ -122,7 +137,10 @@ export function readPacket (bytes: Buffer): Packet {
 class PacketReader {
   readonly #bytes: Buffer
   #at = HEADER_BYTES
-  /** Counts every read of a label or text, repeats included: names may point to the same labels again and again, or in a circle. */
+  /**
+   * Counts every read of a label or text, repeats included: names may point to the same labels again and again, or in a
+   * circle.
+   */
   #parts = 0
 
   constructor (bytes: Buffer) {
@@ -149,7 +167,9 @@ class PacketReader {
       const length = this.#bytes.readUInt16BE(head + LENGTH_AT)
       const begin = this.#take(length)
       if (type === PTR) records.push({ type: 'PTR', name, data: this.#nameAt(begin).name })
-      if (type === TXT) records.push({ type: 'TXT', name, data: this.#texts(this.#bytes.subarray(begin, begin + length)) })
+      if (type === TXT) {
+        records.push({ type: 'TXT', name, data: this.#texts(this.#bytes.subarray(begin, begin + length)) })
+      }
     }
     return records
   }
@@ -187,13 +207,17 @@ class PacketReader {
   }
 
   #count (): void {
-    if (++this.#parts > MAX_PACKET_PARTS) throw new RangeError(`a packet of more than ${MAX_PACKET_PARTS} labels and texts`)
+    if (++this.#parts > MAX_PACKET_PARTS) {
+      throw new RangeError(`a packet of more than ${MAX_PACKET_PARTS} labels and texts`)
+    }
   }
 
   /** Skips `bytes` bytes. @returns the offset of the first one */
   #take (bytes: number): number {
     const at = this.#at
-    if (at + bytes > this.#bytes.length) throw new RangeError(`a packet of ${this.#bytes.length} bytes with a part that ends at ${at + bytes}`)
+    if (at + bytes > this.#bytes.length) {
+      throw new RangeError(`a packet of ${this.#bytes.length} bytes with a part that ends at ${at + bytes}`)
+    }
     this.#at = at + bytes
     return at
   }

@@ -34,15 +34,23 @@ export class LeanEncrypter implements ConnectionEncrypter {
   }
 }
 
-/** Makes `send` join its buffers. Patches the connection in place, because libp2p and the encrypter both hold a reference to it. */
+/**
+ * Makes `send` join its buffers. Patches the connection in place, because libp2p and the encrypter both hold a
+ * reference to it.
+ */
 function joining (connection: MessageStream): MessageStream {
   const send = connection.send.bind(connection)
   // subarray() of a list copies its parts into one
-  connection.send = data => send(data instanceof Uint8Array || data.byteLength > MAX_JOINED_BYTES ? data : data.subarray())
+  connection.send = data =>
+    send(data instanceof Uint8Array || data.byteLength > MAX_JOINED_BYTES ? data : data.subarray())
   return connection
 }
 
-/** Installs our decoder. @throws StreamStateError when the connection has closed already: libp2p would give it a multiplexer that never learns of the close. */
+/**
+ * Installs our decoder.
+ * @throws StreamStateError when the connection has closed already: libp2p would give it a multiplexer that never learns
+ * of the close.
+ */
 function quiet (secured: SecuredConnection): SecuredConnection {
   // 1. the end of the handshake and what follows it come at once; 2. that cannot be decrypted
   if (secured.connection.status !== 'open') throw new StreamStateError('the connection closed as its handshake ended')
@@ -52,10 +60,12 @@ function quiet (secured: SecuredConnection): SecuredConnection {
 
 // ---- the decoder ----
 //
-// The decoder finds the messages in the bytes that a Noise connection receives: length u16 · message. Noise's own decoder detects the end of its input by an exception, one
-// for each read, and splits lists even if they have one part. The exceptions alone take 6 % of the time of an owner that answers many small requests.
+// The decoder finds the messages in the bytes that a Noise connection receives: length u16 · message. Noise's own
+// decoder detects the end of its input by an exception, one for each read, and splits lists even if they have one part.
+// The exceptions alone take 6 % of the time of an owner that answers many small requests.
 //
-// Noise has no option for that. So this code replaces the decoder of each connection, unless Noise's internals are not as expected.
+// Noise has no option for that. So this code replaces the decoder of each connection, unless Noise's internals are not
+// as expected.
 
 /** What is relied on of `@libp2p/noise` 17, beside the public interface. */
 interface NoiseStream {
@@ -84,11 +94,18 @@ export function decodeQuietly (connection: MessageStream): boolean {
 
 function isKnown (connection: Partial<NoiseStream>): connection is NoiseStream {
   const { decoder } = connection
-  return typeof decoder?.decode === 'function' && typeof decoder.buffer?.byteLength === 'number' && typeof decoder.buffer[Symbol.iterator] === 'function'
+  return (
+    typeof decoder?.decode === 'function' &&
+    typeof decoder.buffer?.byteLength === 'number' &&
+    typeof decoder.buffer[Symbol.iterator] === 'function'
+  )
 }
 
 export class NoiseMessages implements Decoder {
-  /** True if no partial message is buffered, so the next byte begins a message. A field, not a getter, to save readers a call. */
+  /**
+   * True if no partial message is buffered, so the next byte begins a message. A field, not a getter, to save readers a
+   * call.
+   */
   isBetween = true
   /** The first byte of a length whose second one has not come. */
   #highByte: number | undefined

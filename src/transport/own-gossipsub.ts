@@ -1,13 +1,16 @@
-// The gossipsub of a node that uses it only for membership. It has one topic, so the limits can be tight around what honest peers send.
+// The gossipsub of a node that uses it only for membership. It has one topic, so the limits can be tight around what
+// honest peers send.
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { gossipsubSettings } from './gossipsub.js'
 import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
 
 /**
- * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the news of one member. The exception is the answer to a peer that asks what it
- * missed in the last three seconds: with 32 members that started at once, that was 52 pieces of 420 bytes. These limits suffice for more than a thousand members.
- * A message has one GRAFT, PRUNE and IHAVE for each topic that both ends share. An application's own node may announce as many topics as gossipsub records.
+ * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the
+ * news of one member. The exception is the answer to a peer that asks what it missed in the last three seconds: with 32
+ * members that started at once, that was 52 pieces of 420 bytes. These limits suffice for more than a thousand members.
+ * A message has one GRAFT, PRUNE and IHAVE for each topic that both ends share. An application's own node may announce
+ * as many topics as gossipsub records.
  */
 const GOSSIP_LIMITS = {
   maxMessages: 2_000,

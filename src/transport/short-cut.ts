@@ -1,10 +1,12 @@
-// The "short way" is a fast path between a stream and its socket. A message normally passes four layers: Yamux, Noise, TCP, and Node's own. Each has lists and
-// queues, and notifies the next one by an event; for a small request that takes longer than handling the request. While no layer has anything
-// queued, the short way takes a message through all of them in one step. It writes the usual frames, and leaves each layer in the same state as the usual way.
-// It reuses the memory of encrypted bytes, or releases it.
+// The "short way" is a fast path between a stream and its socket. A message normally passes four layers: Yamux, Noise,
+// TCP, and Node's own. Each has lists and queues, and notifies the next one by an event; for a small request that takes
+// longer than handling the request. While no layer has anything queued, the short way takes a message through all of
+// them in one step. It writes the usual frames, and leaves each layer in the same state as the usual way. It reuses the
+// memory of encrypted bytes, or releases it.
 //
-// libp2p has no option for that. So this file replaces a method of our streams, and some methods of their connections, if their internals are as expected.
-// Otherwise, and whenever a layer has data queued, is paused, or is closing, messages take the usual way.
+// libp2p has no option for that. So this file replaces a method of our streams, and some methods of their connections,
+// if their internals are as expected. Otherwise, and whenever a layer has data queued, is paused, or is closing,
+// messages take the usual way.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MIN_RELEASED_BYTES, release } from '../store/release.js'
@@ -92,15 +94,23 @@ export function shortenWay (connection: Connection): boolean {
   const below = muxer?.maConn?.stream
   if (below !== undefined && below !== tcp) return false
   if (!isKnown(muxer, tcp)) {
-    if (connection.multiplexer === '/yamux/1.0.0' && connection.encryption?.includes('noise') === true) lapsed('libp2p', EFFECT)
+    if (connection.multiplexer === '/yamux/1.0.0' && connection.encryption?.includes('noise') === true) {
+      lapsed('libp2p', EFFECT)
+    }
     return false
   }
   return new ShortWay(muxer, tcp as Tcp).open()
 }
 
-/** Whether metrics count this connection's traffic; then the data must pass each layer. Metrics add a listener beside Noise's, or replace a method. */
+/**
+ * Whether metrics count this connection's traffic; then the data must pass each layer. Metrics add a listener beside
+ * Noise's, or replace a method.
+ */
 function isCounted (tcp: Partial<Tcp>): boolean {
-  return Object.hasOwn(tcp, 'dispatchEvent') || (typeof tcp.listenerCount === 'function' && tcp.listenerCount('message') > 1)
+  return (
+    Object.hasOwn(tcp, 'dispatchEvent') ||
+    (typeof tcp.listenerCount === 'function' && tcp.listenerCount('message') > 1)
+  )
 }
 
 /** Makes a stream send by the short way where it can. Call this when its protocol is chosen. */
@@ -116,12 +126,18 @@ export function sendShortly (stream: Stream): void {
   }
 }
 
-/** Whether Noise has encrypted all that the stream was given: the caller may write over those bytes. False on a connection without a short way. */
+/**
+ * Whether Noise has encrypted all that the stream was given: the caller may write over those bytes. False on a
+ * connection without a short way.
+ */
 export function hasCopiedAll (stream: Stream): boolean {
   return ways.get(stream)?.hasCopiedAll(stream as unknown as StreamLayer) === true
 }
 
-/** As `addEventListener('message')`, for a stream that has no other such listener. The short way calls the listener directly, without an event. */
+/**
+ * As `addEventListener('message')`, for a stream that has no other such listener. The short way calls the listener
+ * directly, without an event.
+ */
 export function listenShortly (stream: Stream, listener: (message: StreamMessage) => void): void {
   const traffic = trafficOf(stream)
   const hear = traffic === undefined
@@ -136,28 +152,68 @@ export function listenShortly (stream: Stream, listener: (message: StreamMessage
 
 function isKnown (muxer: Partial<Muxer> | undefined, tcp: Partial<Tcp>): muxer is Muxer {
   const noise: Partial<Noise> | undefined = muxer?.maConn
-  return noise !== undefined && isLayer(tcp) && isLayer(noise) && noise.stream !== undefined && typeof tcp.socket?.write === 'function' && typeof noise.handshake?.encrypt === 'function' && typeof noise.decoder?.decode === 'function' &&
-    typeof noise.handshake.decrypt === 'function' && typeof muxer?.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) && typeof muxer.decoder?.buffer?.byteLength === 'number'
+  return (
+    noise !== undefined &&
+    isLayer(tcp) &&
+    isLayer(noise) &&
+    noise.stream !== undefined &&
+    typeof tcp.socket?.write === 'function' &&
+    typeof noise.handshake?.encrypt === 'function' &&
+    typeof noise.decoder?.decode === 'function' &&
+    typeof noise.handshake.decrypt === 'function' &&
+    typeof muxer?.onData === 'function' &&
+    typeof muxer._newStream === 'function' &&
+    Array.isArray(muxer.streams) &&
+    typeof muxer.decoder?.buffer?.byteLength === 'number'
+  )
 }
 
 function isLayer (layer: Partial<Layer> | undefined): boolean {
-  return typeof layer?.writeBuffer?.byteLength === 'number' && typeof layer.readBuffer?.byteLength === 'number' && typeof layer.writableNeedsDrain === 'boolean' && typeof layer.sendingData === 'boolean' &&
-    typeof layer.writeStatus === 'string' && typeof layer.readStatus === 'string' && typeof layer.remoteWriteStatus === 'string' && typeof layer.onData === 'function' && typeof layer.listenerCount === 'function'
+  return (
+    typeof layer?.writeBuffer?.byteLength === 'number' &&
+    typeof layer.readBuffer?.byteLength === 'number' &&
+    typeof layer.writableNeedsDrain === 'boolean' &&
+    typeof layer.sendingData === 'boolean' &&
+    typeof layer.writeStatus === 'string' &&
+    typeof layer.readStatus === 'string' &&
+    typeof layer.remoteWriteStatus === 'string' &&
+    typeof layer.onData === 'function' &&
+    typeof layer.listenerCount === 'function'
+  )
 }
 
 function isKnownStream (stream: Partial<StreamLayer>): boolean {
-  return isLayer(stream) && typeof stream.streamId === 'number' && typeof stream.state === 'number' && typeof stream.sendWindowCapacity === 'number' && typeof stream.recvWindow === 'number' && typeof stream.recvWindowCapacity === 'number' &&
-    typeof stream.maxMessageSize === 'number' && typeof stream.sendWindowUpdate === 'function' && typeof stream.onMuxerNeedsDrain === 'function'
+  return (
+    isLayer(stream) &&
+    typeof stream.streamId === 'number' &&
+    typeof stream.state === 'number' &&
+    typeof stream.sendWindowCapacity === 'number' &&
+    typeof stream.recvWindow === 'number' &&
+    typeof stream.recvWindowCapacity === 'number' &&
+    typeof stream.maxMessageSize === 'number' &&
+    typeof stream.sendWindowUpdate === 'function' &&
+    typeof stream.onMuxerNeedsDrain === 'function'
+  )
 }
 
 /** Nothing waits to be sent, and what is sent leaves at once. */
 function isWritable (layer: Layer): boolean {
-  return layer.writeBuffer.byteLength === 0 && !layer.writableNeedsDrain && !layer.sendingData && layer.writeStatus === 'writable'
+  return (
+    layer.writeBuffer.byteLength === 0 &&
+    !layer.writableNeedsDrain &&
+    !layer.sendingData &&
+    layer.writeStatus === 'writable'
+  )
 }
 
 /** Nothing waits to be read, and what comes is handed on at once, to one listener. */
 function isReadable (layer: Layer): boolean {
-  return layer.readBuffer.byteLength === 0 && layer.readStatus === 'readable' && layer.remoteWriteStatus === 'writable' && layer.listenerCount('message') === 1
+  return (
+    layer.readBuffer.byteLength === 0 &&
+    layer.readStatus === 'readable' &&
+    layer.remoteWriteStatus === 'writable' &&
+    layer.listenerCount('message') === 1
+  )
 }
 
 class ShortWay {
@@ -185,7 +241,8 @@ class ShortWay {
       return stream
     }
     const { onData } = tcp
-    // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another listener on the socket
+    // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another
+    // listener on the socket
     const isCopying = this.#noise.decoder.isBetween !== undefined
     tcp.onData = bytes => {
       if (!(bytes instanceof Uint8Array) || !this.#receive(bytes)) onData.call(tcp, bytes)
@@ -206,7 +263,10 @@ class ShortWay {
 
   // ---- from a stream to the socket ----
 
-  /** Sends frame after frame while nothing waits, and the rest by `usualWay`. @returns whether more may be sent, as the stream itself would */
+  /**
+   * Sends frame after frame while nothing waits, and the rest by `usualWay`.
+   * @returns whether more may be sent, as the stream itself would
+   */
   send (stream: StreamLayer, data: BytesOrList, usualWay: StreamLayer['send']): boolean {
     const most = Math.min(MAX_FRAME_BYTES, stream.maxMessageSize)
     if (data.byteLength <= most) return this.#sendFrame(stream, data) ?? usualWay.call(stream, data)
@@ -271,7 +331,12 @@ class ShortWay {
       for (const message of noise.decoder.decode(bytes)) {
         const plain = this.#decrypt(message)
         // our decoder has made a buffer for a message that came in several reads
-        if (noise.decoder.isBetween !== undefined && message instanceof Uint8Array && message.length >= MIN_RELEASED_BYTES && message.buffer !== bytes.buffer) release(message)
+        if (
+          noise.decoder.isBetween !== undefined &&
+          message instanceof Uint8Array &&
+          message.length >= MIN_RELEASED_BYTES &&
+          message.buffer !== bytes.buffer
+        ) { release(message) }
         // the previous message may have ended or paused the connection
         if (isReadable(noise)) this.#takeFrames(plain)
         else noise.onData(plain)
@@ -286,7 +351,9 @@ class ShortWay {
   #decrypt (message: BytesOrList): Uint8Array {
     const { handshake, metrics } = this.#noise
     try {
-      if (message.length < TAG_BYTES) throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${message.length}`)
+      if (message.length < TAG_BYTES) {
+        throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${message.length}`)
+      }
       const plain = handshake.decrypt(message)
       metrics?.decryptedPackets.increment()
       return ArrayBuffer.isView(plain) ? plain : plain.subarray()
@@ -362,7 +429,11 @@ class MessageRoom {
 
 /** Whether the bytes are one message with its length, as nearly always: then there is nothing to take apart. */
 function isOneMessage (bytes: Uint8Array, { decoder }: Noise): boolean {
-  return decoder.isBetween === true && bytes.length > 2 && bytes.length === 2 + ((bytes[0] as number) << 8 | (bytes[1] as number))
+  return (
+    decoder.isBetween === true &&
+    bytes.length > 2 &&
+    bytes.length === 2 + (((bytes[0] as number) << 8) | (bytes[1] as number))
+  )
 }
 
 function join (data: BytesOrList, to: Uint8Array, at: number): void {
@@ -377,18 +448,28 @@ function join (data: BytesOrList, to: Uint8Array, at: number): void {
 }
 
 function u32 (bytes: Uint8Array, at: number): number {
-  return ((bytes[at] as number) << 24 | (bytes[at + 1] as number) << 16 | (bytes[at + 2] as number) << 8 | (bytes[at + 3] as number)) >>> 0
+  return (
+    (((bytes[at] as number) << 24) |
+      ((bytes[at + 1] as number) << 16) |
+      ((bytes[at + 2] as number) << 8) |
+      (bytes[at + 3] as number)) >>>
+    0
+  )
 }
 
 // ---- all sockets read into one buffer ----
 //
 // Otherwise Node allocates 64 kB for each read, and a second buffer for the bytes that came.
 //
-// Node has the option `onread` for that, but only for a socket that dials, and only as it is created. So this code sets what that option sets, in the versions of Node whose
-// tests have shown it to work. Other versions, and other runtimes, read as usual.
+// Node has the option `onread` for that, but only for a socket that dials, and only as it is created. So this code sets
+// what that option sets, in the versions of Node whose tests have shown it to work. Other versions, and other runtimes,
+// read as usual.
 
 const NEWEST_TESTED_NODE = 24
-const IS_TESTED = process.versions.bun === undefined && process.versions.deno === undefined && parseInt(process.versions.node) <= NEWEST_TESTED_NODE
+const IS_TESTED =
+  process.versions.bun === undefined &&
+  process.versions.deno === undefined &&
+  parseInt(process.versions.node) <= NEWEST_TESTED_NODE
 /** Holds several of Noise's longest messages, so that few of them are cut in two. */
 const READ_BYTES = 256 * 1024
 
@@ -407,8 +488,15 @@ interface SocketInternals {
 function lendReads (socket: Socket, take: (bytes: Uint8Array) => boolean): void {
   const internals = socket as unknown as SocketInternals
   const fields = Object.getOwnPropertySymbols(socket)
-  const [buffer, callback] = ['kBuffer', 'kBufferCb'].map(name => fields.find(field => field.description === name && internals[field] === null))
-  if (!IS_TESTED || buffer === undefined || callback === undefined || typeof internals._handle?.useUserBuffer !== 'function') return
+  const [buffer, callback] = ['kBuffer', 'kBufferCb'].map(name =>
+    fields.find(field => field.description === name && internals[field] === null)
+  )
+  if (
+    !IS_TESTED ||
+    buffer === undefined ||
+    callback === undefined ||
+    typeof internals._handle?.useUserBuffer !== 'function'
+  ) { return }
   const shared = readMemory ??= new ArrayBuffer(READ_BYTES)
   internals[callback] = (length: number): boolean => {
     const bytes = new Uint8Array(shared, 0, length)

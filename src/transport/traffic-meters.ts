@@ -1,5 +1,6 @@
-// To count traffic, metrics replace methods of connections and streams. That disables the short way (short-cut.ts), and a get between members costs twice
-// as much. So this file counts the traffic of our connections and request streams, and reports it once a second to stand-ins that the metrics watch instead.
+// To count traffic, metrics replace methods of connections and streams. That disables the short way (short-cut.ts), and
+// a get between members costs twice as much. So this file counts the traffic of our connections and request streams,
+// and reports it once a second to stand-ins that the metrics watch instead.
 
 import { systemClock } from '../util/clock.js'
 import type { Metrics, MultiaddrConnection, Stream } from '@libp2p/interface'
@@ -30,7 +31,9 @@ class StandIn extends EventTarget {
   tell ({ sent, received }: Readonly<Traffic>): void {
     const told = this.#told
     if (sent > told.sent) this.send({ byteLength: sent - told.sent })
-    if (received > told.received) this.dispatchEvent(Object.assign(new Event('message'), { data: { byteLength: received - told.received } }))
+    if (received > told.received) {
+      this.dispatchEvent(Object.assign(new Event('message'), { data: { byteLength: received - told.received } }))
+    }
     Object.assign(told, { sent, received })
   }
 }
@@ -43,8 +46,14 @@ export function trafficOf (stream: Stream): Traffic | undefined {
   return counted.get(stream)
 }
 
-/** Wraps a metrics factory so that the metrics do not patch our connections and streams. @param isOurs - whether this package counts the traffic of a stream of a protocol */
-export function meteredApart<C> (make: (components: C) => Metrics, isOurs: (protocol: string) => boolean): (components: C) => Metrics {
+/**
+ * Wraps a metrics factory so that the metrics do not patch our connections and streams.
+ * @param isOurs - whether this package counts the traffic of a stream of a protocol
+ */
+export function meteredApart<C> (
+  make: (components: C) => Metrics,
+  isOurs: (protocol: string) => boolean
+): (components: C) => Metrics {
   return components => apart(make(components), isOurs)
 }
 

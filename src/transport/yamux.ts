@@ -3,8 +3,8 @@
 // that does not read; and a stream may bring megabytes before its protocol is chosen. This file also fixes one bug:
 // a stream that is opened just when its connection closes throws where nobody can catch it, which ends the process.
 //
-// libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their internals are as
-// expected. Otherwise, with another muxer for example, it touches nothing.
+// libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their
+// internals are as expected. Otherwise, with another muxer for example, it touches nothing.
 
 import { MAX_CONNECTION_BYTES } from '../util/constants.js'
 import { ProtocolViolationError } from '../api/errors.js'
@@ -32,7 +32,11 @@ interface KnownConnection {
 }
 
 /** A connection that aborts itself when more than `maxWriteBufferLength` bytes wait to be written. */
-interface BufferedWriter { maxWriteBufferLength?: number, writableNeedsDrain?: boolean, socket?: { destroy?: () => void } }
+interface BufferedWriter {
+  maxWriteBufferLength?: number
+  writableNeedsDrain?: boolean
+  socket?: { destroy?: () => void }
+}
 
 const HEADER_BYTES = 12
 const LENGTH_AT = 8
@@ -48,7 +52,10 @@ const USUAL_WINDOW = 16 * 1024 * 1024
 const MAX_QUEUED_FRAMES = 20_000
 
 export interface Limits extends NegotiationLimits {
-  /** The connection has just opened. The existing streams of an older connection are past their negotiation, and are left alone. */
+  /**
+   * The connection has just opened. The existing streams of an older connection are past their negotiation, and are
+   * left alone.
+   */
   isNew: boolean
   /** Called when the peer has exceeded a limit, which ends its stream or connection. */
   onExcess: (err: ProtocolViolationError) => void
@@ -58,14 +65,17 @@ export interface Limits extends NegotiationLimits {
 export function limitConnection (connection: Connection, { isNew, isHandled, onExcess }: Limits): boolean {
   const known = connection as unknown as Partial<KnownConnection>
   if (!isKnown(known)) {
-    if (connection.multiplexer === '/yamux/1.0.0') lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
+    if (connection.multiplexer === '/yamux/1.0.0') {
+      lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
+    }
     return false
   }
   known.maConn.maxWriteBufferLength = known.muxer.maConn.maxWriteBufferLength = MAX_CONNECTION_BYTES
   connection.addEventListener('close', ({ error }) => {
     if (error?.name === 'StreamBufferError') onExcess(new ProtocolViolationError('it does not read what it asked for'))
   }, { once: true })
-  // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait for it
+  // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait
+  // for it
   connection.addEventListener('close', () => { known.maConn?.socket?.destroy?.() }, { once: true })
   limitFrames(known.muxer, onExcess)
   guardSend(known.muxer, connection)
@@ -89,7 +99,9 @@ function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolV
     const header = decoder.buffer.subarray(0, HEADER_BYTES)
     const length = new DataView(header.buffer, header.byteOffset).getUint32(LENGTH_AT)
     if (header[TYPE_AT] !== DATA || length <= most) return
-    const err = new ProtocolViolationError(`a frame of the multiplexer that announces ${length} bytes, expected at most ${most}`)
+    const err = new ProtocolViolationError(
+      `a frame of the multiplexer that announces ${length} bytes, expected at most ${most}`
+    )
     onExcess(err)
     // the muxer ends the connection
     throw err
@@ -130,8 +142,16 @@ function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: 
 
 function isKnown (connection: Partial<KnownConnection>): connection is KnownConnection {
   const { maConn, muxer } = connection
-  return maConn !== undefined && typeof muxer?.maConn === 'object' && typeof muxer.send === 'function' && typeof muxer.onData === 'function' && typeof muxer._newStream === 'function' && Array.isArray(muxer.streams) &&
-    typeof muxer.decoder?.buffer?.byteLength === 'number' && typeof muxer.decoder.buffer.subarray === 'function'
+  return (
+    maConn !== undefined &&
+    typeof muxer?.maConn === 'object' &&
+    typeof muxer.send === 'function' &&
+    typeof muxer.onData === 'function' &&
+    typeof muxer._newStream === 'function' &&
+    Array.isArray(muxer.streams) &&
+    typeof muxer.decoder?.buffer?.byteLength === 'number' &&
+    typeof muxer.decoder.buffer.subarray === 'function'
+  )
 }
 
 // ---- updates of the window ----
@@ -151,8 +171,9 @@ const INIT = 0
 const saving = new WeakSet<Stream>()
 
 /**
- * Yamux sends a window update for every frame that it reads. Each update is encrypted, written and read like any other frame, which is half the work of a node
- * with small requests. With this patch, Yamux sends an update only when half of the window is used up, as Go's implementation does.
+ * Yamux sends a window update for every frame that it reads. Each update is encrypted, written and read like any other
+ * frame, which is half the work of a node with small requests. With this patch, Yamux sends an update only when half of
+ * the window is used up, as Go's implementation does.
  *
  * @returns whether the stream's internals are as expected, so that the patch applies
  */
@@ -172,10 +193,18 @@ export function saveWindowUpdates (stream: Stream): boolean {
 }
 
 function isKnownStream (stream: Partial<YamuxStream>): stream is YamuxStream {
-  return typeof stream.state === 'number' && typeof stream.sendWindowUpdate === 'function' && typeof stream.recvWindow === 'number' && typeof stream.recvWindowCapacity === 'number'
+  return (
+    typeof stream.state === 'number' &&
+    typeof stream.sendWindowUpdate === 'function' &&
+    typeof stream.recvWindow === 'number' &&
+    typeof stream.recvWindowCapacity === 'number'
+  )
 }
 
-/** Aborts a connection in any state. If the connection closed just as it got its multiplexer, `abort` cannot send its goodbye and throws, but the connection has ended anyway. */
+/**
+ * Aborts a connection in any state. If the connection closed just as it got its multiplexer, `abort` cannot send its
+ * goodbye and throws, but the connection has ended anyway.
+ */
 export function hangUp (connection: Connection, reason: Error): void {
   try {
     connection.abort(reason)

@@ -1,10 +1,12 @@
-// How callers stop waiting: by an AbortSignal, which many calls may share, or, inside the cache, by the cheaper Abortable.
+// How callers stop waiting: by an AbortSignal, which many calls may share, or, inside the cache, by the cheaper
+// Abortable.
 
 import { AbortError } from '@libp2p/interface'
 import { setMaxListeners } from 'node:events'
 
 /**
- * Calls `listener` when the signal aborts, if there is a signal. It is never called for a signal that has aborted already.
+ * Calls `listener` when the signal aborts, if there is a signal. It is never called for a signal that has aborted
+ * already.
  *
  * @returns a function that stops listening
  */
@@ -21,7 +23,10 @@ export function abortReason (signal: AbortSignal | undefined): Error {
   return reason instanceof Error ? reason : new AbortError('aborted by the caller')
 }
 
-/** Settles as `work` does, or rejects when the caller's signal aborts before. The work goes on then, and its outcome is ignored. */
+/**
+ * Settles as `work` does, or rejects when the caller's signal aborts before. The work goes on then, and its outcome is
+ * ignored.
+ */
 export async function untilAborted<T> (signal: AbortSignal | undefined, work: Promise<T>): Promise<T> {
   if (signal === undefined) return work
   const aborted = Promise.withResolvers<never>()
@@ -38,8 +43,9 @@ export async function untilAborted<T> (signal: AbortSignal | undefined, work: Pr
 const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
 
 /**
- * Aborts when the first of `signals` does. Replaces AbortSignal.any(), which on Node 20 and 22 does not keep them alive: an AbortSignal.timeout() that
- * nobody else holds is collected before its time, and its waiters wait for ever (nodejs/node#57736).
+ * Aborts when the first of `signals` does. Replaces AbortSignal.any(), which on Node 20 and 22 does not keep them
+ * alive: an AbortSignal.timeout() that nobody else holds is collected before its time, and its waiters wait for ever
+ * (nodejs/node#57736).
  */
 export function firstOf (...signals: readonly AbortSignal[]): AbortSignal {
   // eslint-disable-next-line no-restricted-properties -- this is what the rule tells to use

@@ -14,7 +14,11 @@ const ON_HEAP = 1 / 2
  */
 const HIERARCHIES = [
   { line: /^0::(.*)/m, mount: '/sys/fs/cgroup', files: ['memory.max', 'memory.high'] },
-  { line: /^\d+:[^:]*\bmemory\b[^:]*:(.*)/m, mount: '/sys/fs/cgroup/memory', files: ['memory.limit_in_bytes', 'memory.stat'] }
+  {
+    line: /^\d+:[^:]*\bmemory\b[^:]*:(.*)/m,
+    mount: '/sys/fs/cgroup/memory',
+    files: ['memory.limit_in_bytes', 'memory.stat']
+  }
 ]
 const LIMIT = /^(?:hierarchical_memory_limit )?(\d+|max)$/m
 

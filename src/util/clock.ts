@@ -16,8 +16,8 @@ export interface Clock {
   nextRound? (task: () => void): void
 }
 
-// This module saves the real timers when it loads. An application's tests may install fake timers, and members must go on
-// talking to each other meanwhile.
+// This module saves the real timers when it loads. An application's tests may install fake timers, and members must go
+// on talking to each other meanwhile.
 const { setTimeout, clearTimeout, setImmediate } = timers
 const { hrtime } = process
 const nextTick = process.nextTick.bind(process)
@@ -51,7 +51,10 @@ export function untilNextRound (clock: Clock): Promise<void> {
 /** Runs a task when the present one has ended, before anything else. */
 export const rightAfter: (task: () => void) => void = queueMicrotask
 
-/** Call this from a promise callback: the task runs when no promise callback is left. Promises that settle together finish one after the other, and {@link rightAfter} would run between two of them. */
+/**
+ * Call this from a promise callback: the task runs when no promise callback is left. Promises that settle together
+ * finish one after the other, and {@link rightAfter} would run between two of them.
+ */
 export const afterPromises: (task: () => void) => void = nextTick
 
 /** Resolves `ms` milliseconds from now. */
@@ -60,8 +63,8 @@ export function pause (clock: Clock, ms: number): Promise<void> {
 }
 
 /**
- * Settles as `work` does. If `work` takes longer than `ms` milliseconds, settles with what `onLate` returns or throws; the work
- * goes on, and its outcome is ignored.
+ * Settles as `work` does. If `work` takes longer than `ms` milliseconds, settles with what `onLate` returns or throws;
+ * the work goes on, and its outcome is ignored.
  */
 export function within<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate: () => L): Promise<T | L> {
   return new Promise(resolve => {

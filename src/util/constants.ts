@@ -21,16 +21,22 @@ export const DEFAULT_FORMAT = 'messagepack'
 export const DEFAULT_MAX_BYTES = 64 * 1024 * 1024
 /** Default item limit of a hot cache: so high that memory is the real limit. */
 export const DEFAULT_HOT_MAX_ITEMS = 2 ** 24
-/** Removals reach every copy, so copies need not expire. But an owner does not see that a copy is in use, and after this time would consider its value unwanted. */
+/**
+ * Removals reach every copy, so copies need not expire. But an owner does not see that a copy is in use, and after this
+ * time would consider its value unwanted.
+ */
 export const DEFAULT_HOT_TTL = 10 * 60_000
 /** Values per group that a member keeps after it loaded them because it could not ask their owners. */
 export const MAX_STAND_INS = 10_000
 /**
- * Members that a get asks, one after the other, before this process loads the value itself: the owner, its successor, and, if
- * the successor's host says that the process is gone, the next one. As many as are likely to die at once.
+ * Members that a get asks, one after the other, before this process loads the value itself: the owner, its successor,
+ * and, if the successor's host says that the process is gone, the next one. As many as are likely to die at once.
  */
 export const MAX_ASKED = 4
-/** How long a member keeps a value that it loaded because the owner could not be asked. The ring has forgotten a dead owner by then. */
+/**
+ * How long a member keeps a value that it loaded because the owner could not be asked. The ring has forgotten a dead
+ * owner by then.
+ */
 export const STAND_IN_TTL = 5_000
 /** A loader that has not settled by then has failed: without a bound it would block its key for ever. */
 export const DEFAULT_LOAD_TIMEOUT = 30_000
@@ -43,15 +49,22 @@ export const DEFAULT_MAX_BATCH = 1_000
 /** Loads of one group that run at a time, and how many more may wait for their turn. */
 export const DEFAULT_MAX_CONCURRENT_LOADS = 1_000
 export const MAX_QUEUED_LOADS = 16_384
-/** Longest wait of a load for its turn; a load that would wait longer is refused at once. Equal to the time that a running load may take by default. */
+/**
+ * Longest wait of a load for its turn; a load that would wait longer is refused at once. Equal to the time that a
+ * running load may take by default.
+ */
 export const MAX_LOAD_WAIT = DEFAULT_LOAD_TIMEOUT
-/** The load queue counts as overloaded when it has grown for twice this time, or has refused loads for this time; see read/load-queue.ts. */
+/**
+ * The load queue counts as overloaded when it has grown for twice this time, or has refused loads for this time; see
+ * read/load-queue.ts.
+ */
 export const OVERLOAD_PATIENCE = 1_000
 /** An overloaded queue admits only loads that will have their turn within this time. */
 export const OVERLOADED_WAIT = 500
 /**
- * Calls of one group at one node that wait for a value; each key of a batch counts as one. One more is refused with OverloadedError.
- * A waiting call takes up to 1 KiB, so all take 64 MiB. The number equals the requests that may wait for four other members.
+ * Calls of one group at one node that wait for a value; each key of a batch counts as one. One more is refused with
+ * OverloadedError. A waiting call takes up to 1 KiB, so all take 64 MiB. The number equals the requests that may wait
+ * for four other members.
  */
 export const MAX_WAITING_GETS = 65_536
 /** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
@@ -83,7 +96,10 @@ export const LEASE = 5_000
 export const MAX_STANDSTILL = 2_000
 /** A removal or a catch-up is given up after this time. */
 export const INVALIDATION_TIMEOUT = 30_000
-/** A member that reports missed removals looks this much further back than it was asked to; see invalidation/removal-memory.ts. */
+/**
+ * A member that reports missed removals looks this much further back than it was asked to; see
+ * invalidation/removal-memory.ts.
+ */
 export const MISSED_MARGIN = 2 * LEASE
 /** How long two members avoid large messages after they have replaced a silent connection; see rpc/passage.ts. */
 export const BRIEF_FALLBACK = 2_250
@@ -95,11 +111,20 @@ export const CATCH_UP_TIMEOUT = 3_000
 export const REJOIN_TIME = 30_000
 /** Keys and tags in the log of removals. A member that missed more drops what it holds. */
 export const MAX_LOGGED_REMOVALS = 16_384
-/** Bytes of the keys and tags in that log: a kilobyte for each. Without this limit, the longest keys would take a gigabyte. */
+/**
+ * Bytes of the keys and tags in that log: a kilobyte for each. Without this limit, the longest keys would take a
+ * gigabyte.
+ */
 export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
-/** The log forgets older removals, so that it does not fill up in the course of hours. A member that was away for longer drops what it holds. */
+/**
+ * The log forgets older removals, so that it does not fill up in the course of hours. A member that was away for longer
+ * drops what it holds.
+ */
 export const REMOVALS_KEPT_FOR = 10 * 60_000
-/** Keys, tags and groups whose last removal time a member remembers, at 32 bytes each. In a hand-over, a value older than that memory counts as removed. */
+/**
+ * Keys, tags and groups whose last removal time a member remembers, at 32 bytes each. In a hand-over, a value older
+ * than that memory counts as removed.
+ */
 export const MAX_RECENT_REMOVALS = 65_536
 /** Removals that a member remembers having worked on, so that it does not do so again. */
 export const MAX_TICKETS = 262_144
@@ -107,7 +132,10 @@ export const MAX_TICKETS = 262_144
 export const MAX_BATCH_KEYS = 4_096
 /** UTF-16 code units of the keys in one request for several keys: such a request is not sent in parts. */
 export const MAX_ASKED_UNITS = 20_000
-/** UTF-16 code units of the keys in one removal, and the bytes of its frame: three per code unit, plus a little. A member processes a frame without a pause. */
+/**
+ * UTF-16 code units of the keys in one removal, and the bytes of its frame: three per code unit, plus a little. A
+ * member processes a frame without a pause.
+ */
 export const MAX_BATCH_UNITS = 1024 * 1024
 export const MAX_REMOVAL_BYTES = 4 * MAX_BATCH_UNITS
 /** Keys travel with a 16-bit length. */
@@ -121,9 +149,14 @@ export const MAX_PENDING_REQUESTS = 16_384
 export const MAX_SERVED_REQUESTS = MAX_PENDING_REQUESTS
 /** Bytes waiting to be written to one peer. Past it a requester refuses and a responder stops reading. */
 export const MAX_OUTBOX_BYTES = 64 * 1024 * 1024
-/** Bytes of large values that wait to be sent to one peer, part by part; one more value is refused with OverloadedError. */
+/**
+ * Bytes of large values that wait to be sent to one peer, part by part; one more value is refused with OverloadedError.
+ */
 export const MAX_LONG_BYTES = 256 * 1024 * 1024
-/** Bytes of large values, for all peers together, that wait to be sent, and that are being reassembled from their parts. Each limit holds eight of the largest values. */
+/**
+ * Bytes of large values, for all peers together, that wait to be sent, and that are being reassembled from their parts.
+ * Each limit holds eight of the largest values.
+ */
 export const MAX_ALL_LONG_BYTES = 512 * 1024 * 1024
 export const MAX_ALL_INCOMING_BYTES = 512 * 1024 * 1024
 /**
@@ -131,37 +164,53 @@ export const MAX_ALL_INCOMING_BYTES = 512 * 1024 * 1024
  * always taken.
  */
 export const MAX_SERVED_BYTES = 64 * 1024 * 1024
-/** Request streams of one peer, over all its connections. A peer needs one, and has more only while an old one is closing. */
+/**
+ * Request streams of one peer, over all its connections. A peer needs one, and has more only while an old one is
+ * closing.
+ */
 export const MAX_PEER_STREAMS = 4
-/** Connections of one peer. Peers that dial each other at once have two for a moment, and some connections may be dead unnoticed. */
+/**
+ * Connections of one peer. Peers that dial each other at once have two for a moment, and some connections may be dead
+ * unnoticed.
+ */
 export const MAX_PEER_CONNECTIONS = 8
-/** Bytes that wait to be written to one connection, below its streams. This limits libp2p's own messages to a peer that does not read. */
+/**
+ * Bytes that wait to be written to one connection, below its streams. This limits libp2p's own messages to a peer that
+ * does not read.
+ */
 export const MAX_CONNECTION_BYTES = 64 * 1024 * 1024
 /**
- * Bytes in flight on a stream, and so the longest frame of the multiplexer. Large values fill this window, and short messages wait behind
- * them until a busy peer has read that much; with 16 MiB that takes longer than a lease. At 20 ms between two hosts the window
- * still allows 100 MB a second. libp2p ends a stream that has too many unread bytes, so that limit has the same size.
+ * Bytes in flight on a stream, and so the longest frame of the multiplexer. Large values fill this window, and short
+ * messages wait behind them until a busy peer has read that much; with 16 MiB that takes longer than a lease. At 20 ms
+ * between two hosts the window still allows 100 MB a second. libp2p ends a stream that has too many unread bytes, so
+ * that limit has the same size.
  */
 export const STREAM_BYTES = 2 * 1024 * 1024
 /** Bytes that a peer may send on a stream before its protocol is chosen. */
 export const MAX_NEGOTIATION_BYTES = 64 * 1024
 /**
- * Messages by which two ends agree on a protocol. Members need five at the most: gossipsub has four protocols, and there may be as many
- * secrets. Messages of the identify protocol count, too; it sends ten at the most.
+ * Messages by which two ends agree on a protocol. Members need five at the most: gossipsub has four protocols, and
+ * there may be as many secrets. Messages of the identify protocol count, too; it sends ten at the most.
  */
 export const MAX_NEGOTIATION_MESSAGES = 32
 /** Bytes of the length prefix of such a message. Honest peers need two. */
 export const MAX_NEGOTIATION_LENGTH = 4
-/** Bytes accepted from a peer that has not proved who it is. A handshake takes less than one kilobyte; data sent right behind it may count, too. */
+/**
+ * Bytes accepted from a peer that has not proved who it is. A handshake takes less than one kilobyte; data sent right
+ * behind it may count, too.
+ */
 export const MAX_HANDSHAKE_BYTES = 16 * 1024
-/** Handshakes that are under way at a time. Cluster members come from one or few hosts, all at once after a deploy; libp2p's own limit is 10. */
+/**
+ * Handshakes that are under way at a time. Cluster members come from one or few hosts, all at once after a deploy;
+ * libp2p's own limit is 10.
+ */
 export const MAX_PENDING_CONNECTIONS = 1_000
 /** Handshakes of one host that are under way at a time, of MAX_PENDING_CONNECTIONS in all. */
 export const MAX_PENDING_PER_HOST = 250
 /**
- * A connection is fleeting if it failed, or ended within FLEETING_TIME. One host may have a burst of so many, and then so many
- * per second. Further connections are closed before the handshake, which is the costly part. Members that share a host
- * with such a client share its limit; their open connections stay.
+ * A connection is fleeting if it failed, or ended within FLEETING_TIME. One host may have a burst of so many, and then
+ * so many per second. Further connections are closed before the handshake, which is the costly part. Members that share
+ * a host with such a client share its limit; their open connections stay.
  */
 export const FLEETING_BURST = 128
 export const FLEETING_PER_SECOND = 4
@@ -181,7 +230,10 @@ export const MAX_PORT = 65_535
 export const MAX_HOSTNAME = 254
 /** Addresses of one list that discovery looks at. A bounded part of a larger cluster is enough to learn of the rest. */
 export const MAX_LISTED_ADDRESSES = 1_000
-/** Labels and texts that are read of one packet of multicast DNS. A node with 330 addresses, as many as a datagram has room for, sends 2,000. */
+/**
+ * Labels and texts that are read of one packet of multicast DNS. A node with 330 addresses, as many as a datagram has
+ * room for, sends 2,000.
+ */
 export const MAX_PACKET_PARTS = 2_048
 /** Addresses of lists that a node dials at a time; libp2p dials 50, and gets need some of them. */
 export const MAX_LIST_DIALS = 16
@@ -189,7 +241,10 @@ export const MAX_LIST_DIALS = 16
 export const SOURCE_TIMEOUT = 1_000
 /** A registry that has not answered by then is asked anew. */
 export const LIST_TIMEOUT = 30_000
-/** Catches an empty environment variable and the shortest words. What makes a secret strong is that nobody can guess it, not its length. */
+/**
+ * Catches an empty environment variable and the shortest words. What makes a secret strong is that nobody can guess it,
+ * not its length.
+ */
 export const MIN_SECRET_BYTES = 8
 /** Two are enough for a rotation; each costs a stretching at the start. */
 export const MAX_SECRETS = 4
@@ -209,29 +264,46 @@ export const TOMBSTONE_TTL = 10 * 60_000
 
 /** Longest time for which a member collects new values in order to send their second copies together. */
 export const COPY_DELAY = 200
-/** Bytes of second copies in one frame, unless a single value is larger. A frame of this size is not split into parts. */
+/**
+ * Bytes of second copies in one frame, unless a single value is larger. A frame of this size is not split into parts.
+ */
 export const MAX_COPIES_BYTES = 56 * 1024
 /** Bytes of second copies sent to one member per millisecond while nobody waits for them: 16 MiB a second. */
 export const COPIED_BYTES_PER_MS = 16 * 1024
-/** Interval of the check that a member still has the second copies that it was sent. Each check also retries a member that was silent. */
+/**
+ * Interval of the check that a member still has the second copies that it was sent. Each check also retries a member
+ * that was silent.
+ */
 export const COPY_CHECK = 2_000
-/** Longest wait of a `set` for its second copy. While the member for that copy is silent, later sets do not wait at all. */
+/**
+ * Longest wait of a `set` for its second copy. While the member for that copy is silent, later sets do not wait at all.
+ */
 export const COPY_PATIENCE = 1_000
 /**
- * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a silent member that was heard within this time counts as
- * busy, and members that want its second copies wait for it. Members that died with the machine have been silent for longer when they are given up.
+ * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a
+ * silent member that was heard within this time counts as busy, and members that want its second copies wait for it.
+ * Members that died with the machine have been silent for longer when they are given up.
  */
 export const BUSY_FOR = 3_000
 
-/** For this long after a change of the ring, former owners keep values for the new owners, which ask for them before they load. */
+/**
+ * For this long after a change of the ring, former owners keep values for the new owners, which ask for them before
+ * they load.
+ */
 export const TAKE_OVER_WINDOW = 60_000
 /** After a change of the ring, a former owner keeps handed-over values this long, for members that still ask it. */
 export const HANDED_OVER_TTL = 3_000
 /** Former owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
-/** Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets wait for a frozen owner. */
+/**
+ * Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets
+ * wait for a frozen owner.
+ */
 export const TAKE_OVER_PATIENCE = LEASE
-/** Earlier rings that a member remembers in order to find former owners. Each member that stops makes two, and many may stop at once. */
+/**
+ * Earlier rings that a member remembers in order to find former owners. Each member that stops makes two, and many may
+ * stop at once.
+ */
 export const MAX_PAST_RINGS = 128
 /** How long the ring has to be quiet before values are handed over without being asked for. */
 export const HAND_OVER_DELAY = 100
@@ -241,15 +313,27 @@ export const SETTLE_PATIENCE = 2_000
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
-/** Keys that a member is asked for in one step when there is no hurry. A process that has just started needs ten milliseconds for so many, and answers no get meanwhile. */
+/**
+ * Keys that a member is asked for in one step when there is no hurry. A process that has just started needs ten
+ * milliseconds for so many, and answers no get meanwhile.
+ */
 export const FEW_KEYS = 64
 
-/** The group by which side doors ask each other; see integrations/http-server/relay.ts. It is no cache, and counts in no figures. Its name does not depend on a door's options, because the doors of a member may serve different groups. */
+/**
+ * The group by which side doors ask each other; see integrations/http-server/relay.ts. It is no cache, and counts in no
+ * figures. Its name does not depend on a door's options, because the doors of a member may serve different groups.
+ */
 export const RELAY_GROUP = 'side door: questions'
 export const TURNS_GROUP = 'side door: turns'
 export const SIDE_DOOR_GROUPS: readonly string[] = [RELAY_GROUP, TURNS_GROUP]
 
-/** How long a process waits for others that have left a mark in its folder: members that start together know each other by then. */
+/**
+ * How long a process waits for others that have left a mark in its folder: members that start together know each other
+ * by then.
+ */
 export const FOLDER_PATIENCE = 5_000
-/** After this time a process restores no more values from its folder, and deletes the old files. The application has created its groups by then. */
+/**
+ * After this time a process restores no more values from its folder, and deletes the old files. The application has
+ * created its groups by then.
+ */
 export const FOLDER_WINDOW = 60_000

@@ -25,7 +25,10 @@ export class LeakyCount {
   }
 }
 
-/** Limits how many tasks run at a time, such as dials or DNS look-ups for a long list: libp2p refuses dials that its queue cannot take. */
+/**
+ * Limits how many tasks run at a time, such as dials or DNS look-ups for a long list: libp2p refuses dials that its
+ * queue cannot take.
+ */
 export class Concurrency {
   readonly #limit: number
   #running = 0
@@ -41,7 +44,10 @@ export class Concurrency {
     return this.#waiting.length + this.#urgent.length
   }
 
-  /** Runs `work` when there is a place for it. Callers get places in the order in which they came, urgent ones before all others. */
+  /**
+   * Runs `work` when there is a place for it. Callers get places in the order in which they came, urgent ones before
+   * all others.
+   */
   async run<T> (work: () => Promise<T>, isUrgent = false): Promise<T> {
     if (this.#running >= this.#limit) await new Promise<void>(resolve => { (isUrgent ? this.#urgent : this.#waiting).push(resolve) })
     else this.#running++
@@ -56,7 +62,10 @@ export class Concurrency {
   }
 }
 
-/** Keeps a map small: puts an entry last, whether or not its key is there, and drops the first entry when there are more than `max`. */
+/**
+ * Keeps a map small: puts an entry last, whether or not its key is there, and drops the first entry when there are more
+ * than `max`.
+ */
 export function putLast<K, V> (map: Map<K, V>, key: K, value: V, max: number): void {
   map.delete(key)
   map.set(key, value)

@@ -1,12 +1,14 @@
-// Runs the application's code outside of any caller's async context. A loaded value is shared by all members, so one caller's AsyncLocalStorage (an
-// open transaction, say) must not decide what is loaded. And a node that was started during a request must not keep that request's context for ever.
+// Runs the application's code outside of any caller's async context. A loaded value is shared by all members, so one
+// caller's AsyncLocalStorage (an open transaction, say) must not decide what is loaded. And a node that was started
+// during a request must not keep that request's context for ever.
 
 import { AsyncResource } from 'node:async_hooks'
 
 /** A context without any store. */
 const nowhere = new AsyncResource('groupcache') as unknown as Record<symbol, unknown> & AsyncResource
-// If this module is loaded during a request, the resource inherits that request's stores. Node keeps them under a symbol with one of two
-// names, which this loop clears. In a runtime without these symbols, the context stays the one in which this module was loaded.
+// If this module is loaded during a request, the resource inherits that request's stores. Node keeps them under a
+// symbol with one of two names, which this loop clears. In a runtime without these symbols, the context stays the one
+// in which this module was loaded.
 for (const symbol of Object.getOwnPropertySymbols(nowhere)) {
   if (symbol.description === 'kResourceStore' || symbol.description === 'context_frame') nowhere[symbol] = undefined
 }
@@ -21,7 +23,10 @@ interface Telemetry {
 }
 const TELEMETRY = Symbol.for('opentelemetry.js.api.1')
 
-/** Wraps `work` so that it later runs as in {@link outside}, but keeps the current trace context: its spans belong to the caller of this function. */
+/**
+ * Wraps `work` so that it later runs as in {@link outside}, but keeps the current trace context: its spans belong to
+ * the caller of this function.
+ */
 export function outsideButTraced<A, R> (work: (arg: A) => R): (arg: A) => R {
   const contexts = (globalThis as { [TELEMETRY]?: Telemetry })[TELEMETRY]?.context
   if (contexts === undefined) return arg => outside(() => work(arg))

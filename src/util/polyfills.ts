@@ -1,4 +1,5 @@
-// Adds functions that libp2p calls and some runtimes lack. Imported before libp2p; does nothing if the runtime has them.
+// Adds functions that libp2p calls and some runtimes lack. Imported before libp2p; does nothing if the runtime has
+// them.
 
 import { BroadcastChannel as NodeBroadcastChannel } from 'node:worker_threads'
 
@@ -19,7 +20,8 @@ if (typeof Promise.withResolvers !== 'function') {
   })
 }
 
-// Deno has `unref` only on the BroadcastChannel of node:worker_threads. libp2p's peer store opens a global channel and never closes it, which would keep the process running.
+// Deno has `unref` only on the BroadcastChannel of node:worker_threads. libp2p's peer store opens a global channel and
+// never closes it, which would keep the process running.
 const channel = BroadcastChannel.prototype as Partial<NodeBroadcastChannel>
 
 // eslint-disable-next-line @typescript-eslint/unbound-method -- it becomes a method again

@@ -22,9 +22,15 @@ export interface Member {
   /** This node itself. */
   readonly self: boolean
   readonly state: MemberState
-  /** Its share of the ring, relative to the others'. 0 = it owns no keys: it only asks, waits for a place on the ring, or is handing over its values before it leaves. */
+  /**
+   * Its share of the ring, relative to the others'. 0 = it owns no keys: it only asks, waits for a place on the ring,
+   * or is handing over its values before it leaves.
+   */
   readonly weight: number
-  /** Version of the member's record. The member raises it, for example to refute a suspicion; news with a higher number replaces news with a lower one. */
+  /**
+   * Version of the member's record. The member raises it, for example to refute a suspicion; news with a higher number
+   * replaces news with a lower one.
+   */
   readonly incarnation: number
   readonly multiaddrs: readonly Multiaddr[]
 }
@@ -56,8 +62,9 @@ export interface LoadContext<V = unknown> {
    */
   setTags (this: void, tags: readonly string[]): void
   /**
-   * The value that is being renewed, and the milliseconds since it was loaded. A loader can send its ETag to the source, and return the value again if nothing has changed. Absent if
-   * the key was removed, or has had no value in this process.
+   * The value that is being renewed, and the milliseconds since it was loaded. A loader can send its ETag to the
+   * source, and return the value again if nothing has changed. Absent if the key was removed, or has had no value in
+   * this process.
    */
   readonly previous?: { readonly value: V, readonly age: number } | undefined
 }
@@ -67,7 +74,9 @@ export type ManyKey = string | number | bigint
 
 /** The second argument of `loadMany`. */
 export interface ManyContext {
-  /** Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops. */
+  /**
+   * Aborts when `loadTimeout` has passed, when nobody waits for any of the values any more, and when the node stops.
+   */
   readonly signal: AbortSignal
   /** As {@link LoadContext.setTtl}, for one of the keys. A key that was not asked for is ignored. */
   setTtl (this: void, key: ManyKey | number, ttl: Duration): void
@@ -75,7 +84,10 @@ export interface ManyContext {
   setTags (this: void, key: ManyKey | number, tags: readonly string[]): void
 }
 
-/** The result of `loadMany`: a Map by key, in which a missing key has the value undefined, or an array in the order of the keys. An Error fails only its own key. */
+/**
+ * The result of `loadMany`: a Map by key, in which a missing key has the value undefined, or an array in the order of
+ * the keys. An Error fails only its own key.
+ */
 export type Many<V> = ReadonlyMap<ManyKey, V | Error> | ReadonlyArray<V | Error>
 
 /** How values become bytes. Both directions must be pure; what they throw becomes a CodecError. */
@@ -96,15 +108,18 @@ export interface HotOptions {
   /** No copy is served for longer, whatever its value's own ttl. @default 600_000 */
   ttl?: Duration | undefined
   /**
-   * Which values are copied. 'always': every value that is asked for. 'popular': only values for which other members ask
-   * the owner again within about a minute, so that keys that are asked for once do not push out the others.
+   * Which values are copied. 'always': every value that is asked for. 'popular': only values for which other members
+   * ask the owner again within about a minute, so that keys that are asked for once do not push out the others.
    *
    * @default 'always'
    */
   promote?: 'always' | 'popular' | undefined
 }
 
-/** Returns the milliseconds after its ttl for which a value may still be served. Must be pure and quick, because gets wait for it. If it throws, the result counts as 0. */
+/**
+ * Returns the milliseconds after its ttl for which a value may still be served. Must be pure and quick, because gets
+ * wait for it. If it throws, the result counts as 0.
+ */
 export type StaleFor<V> = (value: V) => number
 
 export interface GroupOptions<V> {
@@ -112,7 +127,8 @@ export interface GroupOptions<V> {
    * Produces the value of a key. Runs at the key's owner, once for the whole cluster, however many
    * ask. null and undefined are values and are cached like any other.
    *
-   * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns undefined.
+   * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns
+   * undefined.
    */
   // any: with LoadContext<V>, TypeScript would not infer V from the function's return type
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
@@ -125,15 +141,19 @@ export interface GroupOptions<V> {
   /** The most keys of one call of `loadMany`. @default 1_000 */
   maxBatch?: number | undefined
   /**
-   * Gives an existing group of this name this loader and these settings, for hot reload. Its values stay, and existing references to the group keep working.
-   * If these options have no loader and the group has one, that loader stays, and so do settings that are not given. If the codec has another format, values are loaded anew.
+   * Gives an existing group of this name this loader and these settings, for hot reload. Its values stay, and existing
+   * references to the group keep working. If these options have no loader and the group has one, that loader stays, and
+   * so do settings that are not given. If the codec has another format, values are loaded anew.
    *
    * @default false: a second group of one name is refused, unless it is asked for by its name alone
    */
   replace?: boolean | undefined
   /** Main and hot cache together; keys, decoded values and bookkeeping counted. @default 64 MiB */
   maxBytes?: Size | undefined
-  /** A larger value, encoded, fails with a ValueTooLargeError where it is loaded. @default 64 MiB, which is also the most */
+  /**
+   * A larger value, encoded, fails with a ValueTooLargeError where it is loaded.
+   * @default 64 MiB, which is also the most
+   */
   maxValueBytes?: Size | undefined
   /**
    * How long a value lives, unless its loader says otherwise by `setTtl`. Each lives
@@ -149,25 +169,35 @@ export interface GroupOptions<V> {
    * @default 0
    */
   staleWhileRevalidate?: Duration | StaleFor<V> | undefined
-  /** For this long after its ttl, gets return the old value if reloading it fails. A function returns the time for each value. @default 0 */
+  /**
+   * For this long after its ttl, gets return the old value if reloading it fails. A function returns the time for each
+   * value.
+   * @default 0
+   */
   staleIfError?: Duration | StaleFor<V> | undefined
-  /** For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once with the same error. @default 0 */
+  /**
+   * For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once
+   * with the same error.
+   * @default 0
+   */
   errorTtl?: Duration | undefined
   /** Copies of values that other members own; false for none. */
   hot?: false | HotOptions | undefined
   /** @default messagePack() */
   codec?: Codec<V> | undefined
   /**
-   * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array; nested values are shared within the process, and frozen.
-   * true: everything; each get decodes the value anew, which takes as long as `JSON.parse`. false: nothing.
+   * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array;
+   * nested values are shared within the process, and frozen. true: everything; each get decodes the value anew, which
+   * takes as long as `JSON.parse`. false: nothing.
    *
    * @default 'top' for lists of up to 10,000 values and objects of up to 100 properties, false for larger ones
    */
   clone?: boolean | 'top' | undefined
   /**
-   * Loads of this group that run at a time on this node, a call of `loadMany` being one. The next 16,384 wait for their turn, for 30 s at the most, or for half a
-   * second while more come than can be done. Gets beyond that fail with an OverloadedError. A load that waits for another load of
-   * the same group keeps its slot meanwhile, so such loads can block each other: have the loader ask another group instead.
+   * Loads of this group that run at a time on this node, a call of `loadMany` being one. The next 16,384 wait for their
+   * turn, for 30 s at the most, or for half a second while more come than can be done. Gets beyond that fail with an
+   * OverloadedError. A load that waits for another load of the same group keeps its slot meanwhile, so such loads can
+   * block each other: have the loader ask another group instead.
    *
    * @default 1_000
    */
@@ -175,14 +205,16 @@ export interface GroupOptions<V> {
   /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
   loadTimeout?: Duration | undefined
   /**
-   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a circle of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
+   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a circle
+   * of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
    *
    * @default true
    */
   loadLocallyOnLoadError?: boolean | undefined
   /**
-   * 2: the member that would take over a key from its owner keeps a second copy of the value. When a process is killed, none of its values is loaded again, and nothing that was
-   * `set` is lost. Takes twice the memory; when `maxBytes` is reached, second copies are dropped first.
+   * 2: the member that would take over a key from its owner keeps a second copy of the value. When a process is killed,
+   * none of its values is loaded again, and nothing that was `set` is lost. Takes twice the memory; when `maxBytes` is
+   * reached, second copies are dropped first.
    *
    * @default 1
    */
@@ -195,13 +227,17 @@ export interface GetOptions extends SignalOptions {
 }
 
 export interface SetOptions extends SignalOptions {
-  /** How long the value lives; 0 = it is old at once, and served only within `staleWhileRevalidate` and `staleIfError`. @default the group's `ttl` */
+  /**
+   * How long the value lives; 0 = it is old at once, and served only within `staleWhileRevalidate` and `staleIfError`.
+   * @default the group's `ttl`
+   */
   ttl?: Duration | undefined
   /** For `removeByTag`. */
   tags?: readonly string[] | undefined
   /**
-   * How long `set` waits. 'all': until no member answers a later get with the old value. 'owner': until the owner has the new value; the owner tells the others afterwards.
-   * Another process may then answer with its old copy for a moment, or for up to 5 s if it is out of touch. This process does not. @default 'all'
+   * How long `set` waits. 'all': until no member answers a later get with the old value. 'owner': until the owner has
+   * the new value; the owner tells the others afterwards. Another process may then answer with its old copy for a
+   * moment, or for up to 5 s if it is out of touch. This process does not. @default 'all'
    */
   wait?: 'all' | 'owner' | undefined
 }
@@ -213,7 +249,10 @@ export interface GetOrSetOptions extends GetOptions {
   tags?: readonly string[] | undefined
 }
 
-/** The right to make the value of a key. Nobody else has it until it is used, its process has gone, or `loadTimeout` has passed. */
+/**
+ * The right to make the value of a key. Nobody else has it until it is used, its process has gone, or `loadTimeout` has
+ * passed.
+ */
 export interface Claim<V> {
   /**
    * Stores the value, and gives it to all callers that wait for it.
@@ -226,10 +265,24 @@ export interface Claim<V> {
   release (): void
 }
 
-/** Options of a group that has no loader, or whose `loadMany` returns a Map. In such a group, a get of a key without a value returns undefined. */
-export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & ({ loadMany?: undefined } | { loadMany: (keys: readonly string[], context: ManyContext) => ReadonlyMap<ManyKey, V | Error> | Promise<ReadonlyMap<ManyKey, V | Error>> })
+/**
+ * Options of a group that has no loader, or whose `loadMany` returns a Map. In such a group, a get of a key without a
+ * value returns undefined.
+ */
+export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & (
+    | { loadMany?: undefined }
+    | {
+      loadMany: (
+        keys: readonly string[],
+        context: ManyContext
+      ) => ReadonlyMap<ManyKey, V | Error> | Promise<ReadonlyMap<ManyKey, V | Error>>
+    }
+  )
 
-/** One cache of the cluster, with its own loader. `Absent` is the result for a key without a value: `undefined`, or `never` if every key has one. */
+/**
+ * One cache of the cluster, with its own loader. `Absent` is the result for a key without a value: `undefined`, or
+ * `never` if every key has one.
+ */
 export interface Group<V, Absent = never> {
   readonly name: string
   /**
@@ -260,15 +313,24 @@ export interface Group<V, Absent = never> {
    * @throws what `get` throws
    */
   getMany (keys: readonly string[], options?: GetOptions): Promise<Array<V | Absent>>
-  /** As {@link getMany}, with an outcome for each key. A key that fails, even an invalid one, does not affect the others. */
+  /**
+   * As {@link getMany}, with an outcome for each key. A key that fails, even an invalid one, does not affect the
+   * others.
+   */
   getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V | Absent>>>
   /** In a group without a value type, the result has the type that `load` returns. */
   // such a group takes anything. `set` is a property here, and no method, so that TypeScript compares that strictly
-  getOrSet<T> (this: { set: (key: string, value: unknown) => unknown }, key: string, load: (context: LoadContext<T>) => T | Promise<T>, options?: GetOrSetOptions): Promise<T>
+  getOrSet<T>(
+    this: { set: (key: string, value: unknown) => unknown },
+    key: string,
+    load: (context: LoadContext<T>) => T | Promise<T>,
+    options?: GetOrSetOptions
+  ): Promise<T>
   /**
-   * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process. The other callers wait for
-   * that value; if the load fails, the next caller's `load` runs. A hit costs what `get` costs. Meant for groups without a loader.
-   * `load` runs in its caller's async context, so it must not return rows that an open transaction has changed.
+   * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process.
+   * The other callers wait for that value; if the load fails, the next caller's `load` runs. A hit costs what `get`
+   * costs. Meant for groups without a loader. `load` runs in its caller's async context, so it must not return rows
+   * that an open transaction has changed.
    *
    * ```ts
    * const rates = cache.group('rates', { ttl: 60_000 })
@@ -278,19 +340,37 @@ export interface Group<V, Absent = never> {
    * @throws LoadError when this caller's `load` failed; else what `get` throws
    */
   getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V>
-  /** As {@link getOrSet}, for a value that other code makes. If the key has no value, the first caller gets a {@link Claim}, and the others wait for the value that it sets. */
+  /**
+   * As {@link getOrSet}, for a value that other code makes. If the key has no value, the first caller gets a
+   * {@link Claim}, and the others wait for the value that it sets.
+   */
   claim (key: string, options?: GetOptions): Promise<{ readonly value: V } | Claim<V>>
-  /** As {@link get}, with the figures for a `Cache-Control` header. `age`: milliseconds since the value was loaded. `ttl`: milliseconds for which it stays fresh; undefined = for ever. */
-  getEntry (key: string, options?: GetOptions): Promise<{ readonly value: V | Absent, readonly age: number, readonly ttl: number | undefined }>
-  /** Whether the cluster has a fresh value for a key. Never runs a loader, and usually does not transfer the value. @throws what `get` throws */
+  /**
+   * As {@link get}, with the figures for a `Cache-Control` header. `age`: milliseconds since the value was loaded.
+   * `ttl`: milliseconds for which it stays fresh; undefined = for ever.
+   */
+  getEntry(
+    key: string,
+    options?: GetOptions
+  ): Promise<{ readonly value: V | Absent; readonly age: number; readonly ttl: number | undefined }>
+  /**
+   * Whether the cluster has a fresh value for a key. Never runs a loader, and usually does not transfer the value.
+   * @throws what `get` throws
+   */
   has (key: string): Promise<boolean>
-  /** The keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner, during the iteration may be missing, or appear twice. */
+  /**
+   * The keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner, during
+   * the iteration may be missing, or appear twice.
+   */
   keys (options?: { prefix?: string | undefined }): AsyncIterable<string>
-  /** The value if this process has it in memory, else undefined. Asks nobody. @throws CodecError when it cannot be decoded */
+  /**
+   * The value if this process has it in memory, else undefined. Asks nobody.
+   * @throws CodecError when it cannot be decoded
+   */
   peek (key: string): V | undefined
   /**
-   * Replaces the value of a key: the owner stores the new value, and all other members drop their copies. When it resolves,
-   * no member answers with an older value.
+   * Replaces the value of a key: the owner stores the new value, and all other members drop their copies. When it
+   * resolves, no member answers with an older value.
    *
    * ```ts
    * await users.set('42', user, { ttl: 60_000, tags: ['team:7'] })
@@ -319,8 +399,9 @@ export interface Group<V, Absent = never> {
    */
   remove (key: string, options?: SignalOptions): Promise<void>
   /**
-   * Marks a value as old: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets return it while it is reloaded,
-   * once for the whole cluster. Without that option, gets return it only if loading fails within `staleIfError`. The loader receives it as `previous`.
+   * Marks a value as old: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets
+   * return it while it is reloaded, once for the whole cluster. Without that option, gets return it only if loading
+   * fails within `staleIfError`. The loader receives it as `previous`.
    *
    * @throws as {@link remove}
    */
@@ -341,16 +422,20 @@ export interface Group<V, Absent = never> {
   /** As {@link remove}, for the whole group. Any member may own some of its keys, so all members take part. */
   clear (options?: SignalOptions): Promise<void>
   /**
-   * Closes the group in this process, which then owns none of its keys. Calls that are under way, and later ones, reject with NotStartedError. Another group
-   * of this name may be created then.
+   * Closes the group in this process, which then owns none of its keys. Calls that are under way, and later ones,
+   * reject with NotStartedError. Another group of this name may be created then.
    */
   close (): Promise<void>
   /** The member that owns a key on this node's ring. */
   owner (key: string): Member
-  /** The member that would own a key if its owner left; a get asks it when the owner cannot be reached. undefined if there is no such member. */
+  /**
+   * The member that would own a key if its owner left; a get asks it when the owner cannot be reached. undefined if
+   * there is no such member.
+   */
   successor (key: string): Member | undefined
   /**
-   * Finds the owner of a key, and the members that have its value in memory. Asks all members, and runs no loader. `timeout` is how long each member may take.
+   * Finds the owner of a key, and the members that have its value in memory. Asks all members, and runs no loader.
+   * `timeout` is how long each member may take.
    *
    * @default a timeout of 1_000
    */
@@ -362,7 +447,10 @@ export interface Located {
   readonly owner: Member
   /** The member that a get asks when the owner cannot be reached. */
   readonly successor: Member | undefined
-  /** Members that have the value. 'main': as its owner; 'stale': as its owner, but old, and served while it is reloaded; 'hot': as a copy. */
+  /**
+   * Members that have the value. 'main': as its owner; 'stale': as its owner, but old, and served while it is reloaded;
+   * 'hot': as a copy.
+   */
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
   /** Members that have the second copy, which outlives the owner: see `copies`. */
   readonly secondAt: Member[]
@@ -388,7 +476,10 @@ export interface GroupStats {
   joined: number
   /** gets answered by another member. Gets that `joined` such a get are not counted again. */
   peerHits: number
-  /** gets answered by a load on this node, or instead by a former owner's value or an old value within `staleIfError`. Excludes `joined` gets. */
+  /**
+   * gets answered by a load on this node, or instead by a former owner's value or an old value within `staleIfError`.
+   * Excludes `joined` gets.
+   */
   loaded: number
   /** gets that found no value, in a group without a loader. Excludes `joined` gets. */
   misses: number
@@ -396,7 +487,9 @@ export interface GroupStats {
   peerGets: number
   /** peerGets that brought no value. */
   peerErrors: number
-  /** Runs of the loader on this node, for any member's gets and to renew old values. A call of `loadMany` counts as one. */
+  /**
+   * Runs of the loader on this node, for any member's gets and to renew old values. A call of `loadMany` counts as one.
+   */
   loads: number
   /** loads that brought no value or, for `loadMany`, not all values. */
   loadErrors: number

@@ -3,7 +3,18 @@
 /* eslint-disable @typescript-eslint/ban-ts-comment -- only this form is copied into the declarations */
 /** @ts-ignore -- an optional peer dependency, present wherever an application has a libp2p node of its own */
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { ComponentLogger, Libp2p, Libp2pEvents, Logger, Metrics, PeerId, PeerStore, PrivateKey, TypedEventTarget, Upgrader } from '@libp2p/interface'
+import type {
+  ComponentLogger,
+  Libp2p,
+  Libp2pEvents,
+  Logger,
+  Metrics,
+  PeerId,
+  PeerStore,
+  PrivateKey,
+  TypedEventTarget,
+  Upgrader
+} from '@libp2p/interface'
 /** @ts-ignore -- an optional peer dependency, present wherever an application has a libp2p node of its own */
 import type { AddressManager, ConnectionManager, Registrar } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -38,13 +49,21 @@ export interface RpcInit {
   timeout?: Duration | undefined
 }
 
-/** How often members probe each other, and how long they wait before they declare one dead. All in milliseconds except `indirectProbes`. */
+/**
+ * How often members probe each other, and how long they wait before they declare one dead. All in milliseconds except
+ * `indirectProbes`.
+ */
 export interface Timing {
   /** Time between two probes that a node sends: SWIM's protocol period. */
   probeInterval: number
-  /** A probed member is suspected if it has not answered within this time, neither directly nor through other members. */
+  /**
+   * A probed member is suspected if it has not answered within this time, neither directly nor through other members.
+   */
   probeTimeout: number
-  /** If enough others suspect a member too, it is probed one last time after this long, and declared dead if it stays silent. */
+  /**
+   * If enough others suspect a member too, it is probed one last time after this long, and declared dead if it stays
+   * silent.
+   */
   suspicionMin: number
   /** Replaces `suspicionMin` when no other member shares the suspicion. */
   suspicionMax: number
@@ -61,8 +80,8 @@ export type TimingPreset = 'local' | 'lan' | 'wan'
 /**
  * How members probe each other: a preset, and the timings that override it.
  *
- * `lan`, the default, gives up a killed process at once and a frozen one within 5 s; `local`, for processes of one machine, is quicker;
- * `wan`, for members far apart, is more patient. docs/membership.md has the formulas.
+ * `lan`, the default, gives up a killed process at once and a frozen one within 5 s; `local`, for processes of one
+ * machine, is quicker; `wan`, for members far apart, is more patient. docs/membership.md has the formulas.
  */
 export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'indirectProbes'>, Duration>> {
   indirectProbes?: number
@@ -70,7 +89,10 @@ export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'in
   preset?: TimingPreset | undefined
 }
 
-/** Limits for the hand-over, in which a stopping node passes its values to their new owners, the most recently used first. */
+/**
+ * Limits for the hand-over, in which a stopping node passes its values to their new owners, the most recently used
+ * first.
+ */
 export interface HandOverInit {
   /** How long the hand-over may delay `stop()`. @default 5_000 */
   timeout?: Duration | undefined
@@ -81,7 +103,10 @@ export interface HandOverInit {
 export interface HandOverProgress {
   /** 'stop': this node is about to leave. 'ring change': members have joined, or their weights have changed. */
   readonly reason: 'stop' | 'ring change'
-  /** How many values this node has offered to their new owners so far. When a further change of the ring ends the hand-over, the values that still waited count too. */
+  /**
+   * How many values this node has offered to their new owners so far. When a further change of the ring ends the
+   * hand-over, the values that still waited count too.
+   */
   readonly offered: number
   /** How many of the offered values their new owners have by now. */
   readonly taken: number
@@ -91,7 +116,9 @@ export interface HandOverProgress {
   readonly isDone: boolean
 }
 
-/** A group answers with old values, by `staleWhileRevalidate` or `staleIfError`, because loading fails at this process. */
+/**
+ * A group answers with old values, by `staleWhileRevalidate` or `staleIfError`, because loading fails at this process.
+ */
 export interface OldValues {
   readonly group: string
   /** When loading began to fail. */
@@ -104,36 +131,40 @@ export interface OldValues {
 
 export interface GroupcacheInit {
   /**
-   * Nodes of other clusters are never joined. Nodes with the same name are one cluster, whatever code they run. Without a name, only copies of the same
-   * application join. An application is identified by the name in the nearest `package.json` above the main script, else by the script's own name.
+   * Nodes of other clusters are never joined. Nodes with the same name are one cluster, whatever code they run. Without
+   * a name, only copies of the same application join. An application is identified by the name in the nearest
+   * `package.json` above the main script, else by the script's own name.
    *
    * @default 'default'
    */
   cluster?: string | undefined
   /**
-   * This node's position on the ring; give it a stable one and a restart gets the same keys back. Each process needs its own name. If two live
-   * processes share one, the older keeps it; the other owns nothing, and its `ready` rejects with NameTakenError.
+   * This node's position on the ring; give it a stable one and a restart gets the same keys back. Each process needs
+   * its own name. If two live processes share one, the older keeps it; the other owns nothing, and its `ready` rejects
+   * with NameTakenError.
    *
    * @default the peer id; logs and the live page then show the host and pid
    */
   name?: string | undefined
   /**
-   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: the node only asks. It then owns no keys, and keeps only hot copies, as every
-   * member does. Its loaders run for keys whose owners have no loader.
+   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: the node only asks. It then owns no
+   * keys, and keeps only hot copies, as every member does. Its loaders run for keys whose owners have no loader.
    *
    * @default 1
    */
   weight?: number | undefined
   /**
-   * The failure zone of this node: a data centre, a rack, or a cloud's availability zone such as 'eu-1a'. In groups with
-   * `copies: 2` the second copy of a value goes to another zone, if there is one, else to another machine, if there is one.
+   * The failure zone of this node: a data centre, a rack, or a cloud's availability zone such as 'eu-1a'. In groups
+   * with `copies: 2` the second copy of a value goes to another zone, if there is one, else to another machine, if
+   * there is one.
    *
-   * @default the environment's GROUPCACHE_ZONE. Without either, only machines count; nodes detect by themselves which of them share a machine
+   * @default the environment's GROUPCACHE_ZONE. Without either, only machines count; nodes detect by themselves which
+   * of them share a machine
    */
   zone?: string | undefined
   /**
-   * This node keeps values of every group that any member has, and needs no code for them. If a value is missing, a member that asks for it and has the loader loads it, once
-   * for the cluster.
+   * This node keeps values of every group that any member has, and needs no code for them. If a value is missing, a
+   * member that asks for it and has the loader loads it, once for the cluster.
    *
    * @default false
    */
@@ -147,27 +178,31 @@ export interface GroupcacheInit {
   membership?: 'gossip' | 'manual' | MembershipInit | undefined
   rpc?: RpcInit | undefined
   /**
-   * Bytes that all groups of this process may take together; each group's own `maxBytes` applies as well. Beyond this limit, values are evicted
-   * across all groups, by the same rules as within one group.
+   * Bytes that all groups of this process may take together; each group's own `maxBytes` applies as well. Beyond this
+   * limit, values are evicted across all groups, by the same rules as within one group.
    *
-   * @default a quarter of the memory that the process may take, or half of V8's heap if that is less; never less than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or all of the heap
+   * @default a quarter of the memory that the process may take, or half of V8's heap if that is less; never less than
+   * the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or all of the heap
    */
   maxBytes?: Size | undefined
   /**
-   * Limits the hand-over that `stop()` does before it says goodbye: this node gives up its keys, goes on answering, and passes its values to their new
-   * owners, the most recently used first. Manual membership has no hand-over, because nobody tells the other members of the change.
+   * Limits the hand-over that `stop()` does before it says goodbye: this node gives up its keys, goes on answering, and
+   * passes its values to their new owners, the most recently used first. Manual membership has no hand-over, because
+   * nobody tells the other members of the change.
    */
   handOver?: HandOverInit | undefined
   /**
-   * A folder in which values outlive a restart of everything. `stop()` writes the values there that it cannot hand to another member, and the next processes restore
-   * the values of their own keys. Processes of one machine share it. `handOver` limits how long that takes, and how much is kept.
+   * A folder in which values outlive a restart of everything. `stop()` writes the values there that it cannot hand to
+   * another member, and the next processes restore the values of their own keys. Processes of one machine share it.
+   * `handOver` limits how long that takes, and how much is kept.
    *
    * @default none: when the last member stops, its values are gone
    */
   folder?: string | undefined
   /**
-   * Where this node logs, one line each, that a member died, is back or has left, that a loader fails or has recovered, that a group has too little
-   * memory, or that a member cannot be reached: `console`, or a logger of pino or winston. false: no log, but a group that answers with old values still causes warnings of Node.
+   * Where this node logs, one line each, that a member died, is back or has left, that a loader fails or has recovered,
+   * that a group has too little memory, or that a member cannot be reached: `console`, or a logger of pino or winston.
+   * false: no log, but a group that answers with old values still causes warnings of Node.
    *
    * @default warnings of Node, except that a member has left; docs/troubleshooting.md has their codes
    */
@@ -194,7 +229,11 @@ export interface GroupcacheOptions extends GroupcacheInit {
   announce?: string[] | undefined
   /** @default a fresh Ed25519 key */
   privateKey?: PrivateKey | undefined
-  /** Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears the application's own metrics unless it is told not to, or `openTelemetryMetrics()`. @default none */
+  /**
+   * Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears the application's own metrics unless it is
+   * told not to, or `openTelemetryMetrics()`.
+   * @default none
+   */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- each implementation names the components it needs
   metrics?: ((components: any) => Metrics) | undefined
   /**
@@ -225,7 +264,10 @@ export interface GroupcacheEvents {
   'member:fail': CustomEvent<Member>
   /** The ring has changed: some keys have another owner. */
   'ring:change': CustomEvent<{ members: readonly Member[] }>
-  /** A group begins to answer with old values because loading fails. Fires again, with `isOver`, when loading works again. */
+  /**
+   * A group begins to answer with old values because loading fails. Fires again, with `isOver`, when loading works
+   * again.
+   */
   'group:old': CustomEvent<OldValues>
   /** Progress of a hand-over of values to their new owners. Fires after each batch, and at the end. */
   'handover:progress': CustomEvent<HandOverProgress>
@@ -250,8 +292,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   /** Alive and suspect members, this node included. */
   readonly members: readonly Member[]
   /**
-   * Creates a group: a cache of its own with its own loader. Every member creates the same groups. Called with a name alone, it returns
-   * the existing group, or creates one that the first later call with options configures.
+   * Creates a group: a cache of its own with its own loader. Every member creates the same groups. Called with a name
+   * alone, it returns the existing group, or creates one that the first later call with options configures.
    *
    * ```ts
    * const users = cache.group('users', { load: async id => db.findUser(id), ttl: 60_000 })
@@ -301,7 +343,10 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws NotStartedError before `start` and after `stop`
    */
   addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void>
-  /** Takes a peer off this node's ring until `addPeer` or `setPeers` names it again, whatever discovery finds. A peer that is not a member is kept off the ring in the same way. An address of no known peer is ignored. */
+  /**
+   * Takes a peer off this node's ring until `addPeer` or `setPeers` names it again, whatever discovery finds. A peer
+   * that is not a member is kept off the ring in the same way. An address of no known peer is ignored.
+   */
   removePeer (peer: string | PeerId | Multiaddr): Promise<void>
   /**
    * Makes the ring this node and `peers`: connects to the new ones, removes those not listed. With manual
@@ -311,8 +356,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
-   * Resolves when this node sees at least that many members, itself included. With `ifThere` it waits only for members that exist: a node that is alone
-   * resolves after about a second, when it has asked all sources of `discovery`.
+   * Resolves when this node sees at least that many members, itself included. With `ifThere` it waits only for members
+   * that exist: a node that is alone resolves after about a second, when it has asked all sources of `discovery`.
    *
    * ```ts
    * await cache.ready({ members: 2, ifThere: true })   // before the web server listens
@@ -326,7 +371,10 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void>
   stats (): GroupcacheStats
   start (): Promise<void>
-  /** Hands over this node's values, unless that was done already; says goodbye to the others, rejects pending calls and closes everything. */
+  /**
+   * Hands over this node's values, unless that was done already; says goodbye to the others, rejects pending calls and
+   * closes everything.
+   */
   stop (): Promise<void>
   [Symbol.asyncDispose] (): Promise<void>
 }
@@ -335,11 +383,15 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
 export interface StandaloneGroupcache extends Groupcache {
   readonly libp2p: Libp2p
   /**
-   * Hands this node's values to the other members, as `stop()` does first, within the limits of the option `handOver`. Gets are answered until `stop()`, so this can run while a web server
-   * still answers its last requests; `stopOnSignals` does both.
+   * Hands this node's values to the other members, as `stop()` does first, within the limits of the option `handOver`.
+   * Gets are answered until `stop()`, so this can run while a web server still answers its last requests;
+   * `stopOnSignals` does both.
    */
   handOver (): Promise<void>
-  /** Lets the process end while this node runs, like `unref()` of Node's servers and timers. Pending calls still keep the process running. */
+  /**
+   * Lets the process end while this node runs, like `unref()` of Node's servers and timers. Pending calls still keep
+   * the process running.
+   */
   unref (): this
   /** Undoes {@link unref}. */
   ref (): this
@@ -356,18 +408,22 @@ export interface DiscoveryContext {
   /** Connects and makes the peer a member. Rejects as `addPeer` does; resolves at once for a member. */
   connect (peer: string | Multiaddr, options?: SignalOptions): Promise<PeerId>
   /**
-   * A source passes a promise that settles when it has its list of peers. `ready({ ifThere: true })` waits for that promise, and for the dials that `connect` and
-   * `replace` begin.
+   * A source passes a promise that settles when it has its list of peers. `ready({ ifThere: true })` waits for that
+   * promise, and for the dials that `connect` and `replace` begin.
    *
    * @returns the promise
    */
   follow?<T> (asking: Promise<T>): Promise<T>
-  /** Whether a source need not dial a peer: the peer is a member (in manual mode, a connected one), or the user removed it. */
+  /**
+   * Whether a source need not dial a peer: the peer is a member (in manual mode, a connected one), or the user removed
+   * it.
+   */
   connected (peer: PeerId): boolean
   /**
    * Reports the source's complete list of peers, which may include this node. In manual mode the peers become the lists
-   * of all sources together, plus the peers that sources added by `connect`. Otherwise each call dials, in the background, the
-   * listed peers that are not members yet; addresses that do not answer are dialled less and less often.
+   * of all sources together, plus the peers that sources added by `connect`. Otherwise each call dials, in the
+   * background, the listed peers that are not members yet; addresses that do not answer are dialled less and less
+   * often.
    *
    * A faulty list is logged, and causes no peer to be dropped: one that is empty, has an item that is not an
    * address, or has more than 1,000 items. Addresses that do not answer are logged, too.
@@ -378,8 +434,8 @@ export interface DiscoveryContext {
 }
 
 /**
- * If a source throws or rejects when it is made, started or stopped, the node logs that and goes on without it. The node
- * waits at most a second for `start` or `stop`.
+ * If a source throws or rejects when it is made, started or stopped, the node logs that and goes on without it. The
+ * node waits at most a second for `start` or `stop`.
  */
 export interface DiscoverySource {
   start (): void | Promise<void>

@@ -14,7 +14,10 @@ export type Whose = 'own' | 'known'
 export interface RetryPauses {
   readonly first: number
   readonly max: number
-  /** Milliseconds between two checks that a peer that answered is still there. Absent = no timers: addresses are checked only when `set` lists them again. */
+  /**
+   * Milliseconds between two checks that a peer that answered is still there. Absent = no timers: addresses are checked
+   * only when `set` lists them again.
+   */
   readonly every?: number
 }
 
@@ -60,8 +63,18 @@ export class AddressList {
     for (const address of addresses) {
       const text = address.toString()
       if (this.#entries.has(text)) continue
-      if (this.#init.whose(address) === 'own') this.#init.log('%a is this node\'s own: nobody else is found there', address)
-      this.#entries.set(text, { address, peer: undefined, failures: 0, retryAt: -Infinity, isUnderWay: false, timer: undefined, complaint: new Complaint() })
+      if (this.#init.whose(address) === 'own') {
+        this.#init.log("%a is this node's own: nobody else is found there", address)
+      }
+      this.#entries.set(text, {
+        address,
+        peer: undefined,
+        failures: 0,
+        retryAt: -Infinity,
+        isUnderWay: false,
+        timer: undefined,
+        complaint: new Complaint()
+      })
     }
     for (const entry of this.#due()) void this.#dial(entry)
   }
@@ -77,7 +90,10 @@ export class AddressList {
     this.#entries.delete(text)
   }
 
-  /** New addresses before those that failed. Both are in random order, so that members with the same list do not all dial the same address first. */
+  /**
+   * New addresses before those that failed. Both are in random order, so that members with the same list do not all
+   * dial the same address first.
+   */
   #due (): ListedAddress[] {
     const now = this.#init.clock.now()
     return [...this.#entries.values()]
@@ -118,7 +134,8 @@ export class AddressList {
     const { connect, clock, random, patience, log } = this.#init
     try {
       if (this.#isSettled(entry)) {
-        // the peer has come back by another way: the pause after the failure is over, and would be waited for again and again
+        // the peer has come back by another way: the pause after the failure is over, and would be waited for again and
+        // again
         entry.failures = 0
         return
       }
@@ -132,7 +149,9 @@ export class AddressList {
       if (isOwn(err)) {
         // a name may lead to another member next time
         if (!isName(entry.address)) entry.retryAt = Infinity
-        if (entry.complaint.noteFailure(err)) log('%a leads to this node itself: nobody else is found there', entry.address)
+        if (entry.complaint.noteFailure(err)) {
+          log('%a leads to this node itself: nobody else is found there', entry.address)
+        }
         return
       }
       if (entry.complaint.noteFailure(err)) log('%a does not answer, and is tried again - %e', entry.address, err)
@@ -140,7 +159,10 @@ export class AddressList {
   }
 }
 
-/** Whether a dial failed because the address is this node's own: that is the only thing that can be wrong with an address that was parsed. */
+/**
+ * Whether a dial failed because the address is this node's own: that is the only thing that can be wrong with an
+ * address that was parsed.
+ */
 export function isOwn (err: unknown): boolean {
   return err instanceof Error && err.name === 'InvalidParametersError'
 }

@@ -18,10 +18,18 @@ export interface BootstrapInit {
   /** For tests: numbers from 0 to 1. @default Math.random */
   random?: (() => number) | undefined
   /** For tests: all addresses of a name. @default the system's */
-  lookup?: ((hostname: string, options: { all: true, family: 0 | 4 | 6 }) => Promise<Array<{ address: string, family: number }>>) | undefined
+  lookup?:
+    | ((
+      hostname: string,
+      options: { all: true; family: 0 | 4 | 6 }
+    ) => Promise<Array<{ address: string; family: number }>>)
+    | undefined
 }
 
-/** The name at the beginning of a multiaddr. An address with a peer id is not looked up, because it leads to that peer alone. */
+/**
+ * The name at the beginning of a multiaddr. An address with a peer id is not looked up, because it leads to that peer
+ * alone.
+ */
 const NAME = /^\/(dns[46]?)\/([^/]+)(?!.*\/p2p\/)/
 const FAMILIES: Record<string, 4 | 6> = { dns4: 4, dns6: 6 }
 /** Milliseconds. A seed that is away is redialled for ever; a connected seed is checked at the interval `every`. */
@@ -33,7 +41,8 @@ const LATE = 1_000
  * Dials each address, and keeps it connected for ever: a seed that is away is redialled with jittered
  * backoff of up to 10 s. Addresses need no peer id: `cache-0.internal:4001` is enough.
  * This node's own address among them does nothing. A name may resolve to several members, this node
- * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000 addresses count.
+ * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000
+ * addresses count.
  *
  * libp2p's own bootstrap module dials once and drops addresses without a peer id, hence this one.
  *
@@ -43,8 +52,13 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
   if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)
   const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
   // an address that is listed twice is dialled once
-  const seeds = [...new Map(Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])).values()]
-  return context => new Bootstrap(context, seeds.slice(0, MAX_LISTED_ADDRESSES), seeds.length > MAX_LISTED_ADDRESSES, known)
+  const seeds = [
+    ...new Map(
+      Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])
+    ).values()
+  ]
+  return context =>
+    new Bootstrap(context, seeds.slice(0, MAX_LISTED_ADDRESSES), seeds.length > MAX_LISTED_ADDRESSES, known)
 }
 
 class Bootstrap implements DiscoverySource {
@@ -61,7 +75,12 @@ class Bootstrap implements DiscoverySource {
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
   #list: AddressList | undefined
 
-  constructor (context: DiscoveryContext, seeds: readonly Multiaddr[], isCut: boolean, { clock = systemClock, random = Math.random, lookup: find = lookup }: BootstrapInit) {
+  constructor (
+    context: DiscoveryContext,
+    seeds: readonly Multiaddr[],
+    isCut: boolean,
+    { clock = systemClock, random = Math.random, lookup: find = lookup }: BootstrapInit
+  ) {
     this.#context = context
     this.#seeds = seeds
     this.#isCut = isCut
@@ -92,7 +111,11 @@ class Bootstrap implements DiscoverySource {
     for (const finish of this.#waits) finish()
   }
 
-  /** Connects to the peer at an address. All addresses of a name are tried: the first may be silent, or of another cluster. @returns a peer that answered */
+  /**
+   * Connects to the peer at an address. All addresses of a name are tried: the first may be silent, or of another
+   * cluster.
+   * @returns a peer that answered
+   */
   async #reach (seed: Multiaddr, signal: AbortSignal): Promise<PeerId> {
     const reached = this.#context.connect(seed, { signal })
     if (!NAME.test(seed.toString())) return reached
@@ -121,7 +144,10 @@ class Bootstrap implements DiscoverySource {
     })
   }
 
-  /** Connects to all addresses of a name. 1. A name leads to all members of a service; 2. each member that dials the name reaches a single one of them, perhaps itself. */
+  /**
+   * Connects to all addresses of a name. 1. A name leads to all members of a service; 2. each member that dials the
+   * name reaches a single one of them, perhaps itself.
+   */
   async #findOthers (seed: Multiaddr, signal: AbortSignal): Promise<void> {
     const [, family, hostname = ''] = NAME.exec(seed.toString()) ?? []
     if (family === undefined) return
@@ -130,16 +156,32 @@ class Bootstrap implements DiscoverySource {
     this.#behind.set(seed, now)
     try {
       const found = await this.#lookup(hostname, { all: true, family: FAMILIES[family] ?? 0 })
-      if (found.length > 1) await Promise.all(found.map(({ address, family }) => this.#connectOnce(seed.toString().replace(NAME, `/ip${family}/${address}`), before, now, signal)))
+      if (found.length > 1) {
+        await Promise.all(
+          found.map(({ address, family }) =>
+            this.#connectOnce(seed.toString().replace(NAME, `/ip${family}/${address}`), before, now, signal)
+          )
+        )
+      }
     } catch (err) {
       if (!signal.aborted) this.#context.log('the other addresses of %a are not known - %e', seed, err)
     }
   }
 
-  async #connectOnce (address: string, before: ReadonlyMap<string, PeerId> | undefined, now: Map<string, PeerId>, signal: AbortSignal): Promise<void> {
+  async #connectOnce (
+    address: string,
+    before: ReadonlyMap<string, PeerId> | undefined,
+    now: Map<string, PeerId>,
+    signal: AbortSignal
+  ): Promise<void> {
     try {
       const known = before?.get(address)
-      now.set(address, known !== undefined && this.#context.connected(known) ? known : await this.#dials.run(() => this.#context.connect(address, { signal })))
+      now.set(
+        address,
+        known !== undefined && this.#context.connected(known)
+          ? known
+          : await this.#dials.run(() => this.#context.connect(address, { signal }))
+      )
     } catch (err) {
       // a member that starts later finds this node by the same name
       if (!signal.aborted && !isOwn(err)) this.#context.log('nobody at %s yet - %e', address, err)

@@ -1,7 +1,14 @@
 // Discovery by DNS: every record of a name is a member. A Kubernetes headless service, a compose service, Consul.
 
 import { Resolver, lookup } from 'node:dns/promises'
-import { durationOption, hostnameOption, methodOption, objectOption, optionsObject, portOption } from '../../api/validation.js'
+import {
+  durationOption,
+  hostnameOption,
+  methodOption,
+  objectOption,
+  optionsObject,
+  portOption
+} from '../../api/validation.js'
 import { Complaint, Polling } from './pull.js'
 import { searchNames } from './search-domains.js'
 import { isIP } from 'node:net'
@@ -18,11 +25,17 @@ export interface DnsInit {
    * The system's search domains apply, unless the name ends with a dot or a `resolver` is given.
    */
   hostname: string
-  /** The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records' ports. */
+  /**
+   * The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records'
+   * ports.
+   */
   port?: number | undefined
   /** Time between two look-ups, give or take a quarter. @default 10_000 */
   interval?: Duration | undefined
-  /** Resolves the names. @default the system's name servers, and for what they do not know, the system itself (/etc/hosts) */
+  /**
+   * Resolves the names.
+   * @default the system's name servers, and for what they do not know, the system itself (/etc/hosts)
+   */
   resolver?: NameResolver | undefined
   /** For tests. @default the process's own */
   clock?: Clock | undefined
@@ -38,13 +51,20 @@ const EAGER = { jitter: 0.25, first: 500 }
 /**
  * Resolves a name at once and then every `interval`, and connects to all addresses that it has. No peer
  * ids are needed, and this node's own address among them does no harm. In manual mode the nodes that answer
- * at the addresses become the peers; otherwise the addresses that are not connected yet are dialled. If the resolver fails, or
- * returns no address, the known addresses stay.
+ * at the addresses become the peers; otherwise the addresses that are not connected yet are dialled. If the resolver
+ * fails, or returns no address, the known addresses stay.
  *
  * @throws InvalidParametersError when an option is wrong, or the port is missing
  */
 export function dns (init: DnsInit): Discovery {
-  const known = optionsObject<DnsInit>('dns options', objectOption('dns options', init), ['hostname', 'port', 'interval', 'resolver', 'clock', 'random'])
+  const known = optionsObject<DnsInit>('dns options', objectOption('dns options', init), [
+    'hostname',
+    'port',
+    'interval',
+    'resolver',
+    'clock',
+    'random'
+  ])
   const hostname = hostnameOption('dns hostname', known.hostname)
   const isService = hostname.startsWith('_')
   const port = known.port === undefined && isService ? undefined : portOption('dns port', known.port)
@@ -59,9 +79,13 @@ export function dns (init: DnsInit): Discovery {
       eager: EAGER,
       ask: async ({ signal }) => {
         // a new resolver each time, because the system's name servers may have changed
-        const { addresses, failure } = await (resolver === undefined ? withSystemResolver(signal, system => records.addresses(system, searchNames(hostname))) : records.addresses(resolver))
+        const { addresses, failure } = await (resolver === undefined
+          ? withSystemResolver(signal, system => records.addresses(system, searchNames(hostname)))
+          : records.addresses(resolver))
         if (failure === undefined) complaint.noteSuccess()
-        else if (complaint.noteFailure(failure)) context.log.error('not every question was answered, what was answered before counts - %e', failure)
+        else if (complaint.noteFailure(failure)) {
+          context.log.error('not every question was answered, what was answered before counts - %e', failure)
+        }
         return addresses
       },
       clock: known.clock,
@@ -70,7 +94,10 @@ export function dns (init: DnsInit): Discovery {
   }
 }
 
-/** Runs `work` with a new resolver. Removes its abort listener afterwards: Node would keep the signal, and so the resolver, alive as long as the listener is there. */
+/**
+ * Runs `work` with a new resolver. Removes its abort listener afterwards: Node would keep the signal, and so the
+ * resolver, alive as long as the listener is there.
+ */
 function withSystemResolver<T> (signal: AbortSignal, work: (resolver: NameResolver) => Promise<T>): Promise<T> {
   const resolver = new Resolver(QUERY)
   const cancel = (): void => { resolver.cancel() }
@@ -89,7 +116,9 @@ function resolverOption (value: unknown): NameResolver {
     resolve4: methodOption(resolver, 'resolve4', 'dns resolver.resolve4'),
     resolve6: methodOption(resolver, 'resolve6', 'dns resolver.resolve6'),
     resolveSrv: methodOption(resolver, 'resolveSrv', 'dns resolver.resolveSrv'),
-    ...((resolver as NameResolver).lookup === undefined ? {} : { lookup: methodOption(resolver, 'lookup', 'dns resolver.lookup') })
+    ...((resolver as NameResolver).lookup === undefined
+      ? {}
+      : { lookup: methodOption(resolver, 'lookup', 'dns resolver.lookup') })
   }
 }
 
@@ -129,10 +158,15 @@ export class NameRecords {
    * @param names - the forms of the host name to try, in order
    * @throws Error with the reason, when there is no address
    */
-  async addresses (resolver: NameResolver, names = [this.#hostname]): Promise<{ addresses: string[], failure: Error | undefined }> {
+  async addresses (
+    resolver: NameResolver,
+    names = [this.#hostname]
+  ): Promise<{ addresses: string[]; failure: Error | undefined }> {
     const turn = new Turn(resolver, this.#known)
     const isService = this.#hostname.startsWith('_')
-    const targets = isService ? await this.#targets(turn, names) : [{ name: this.#hostname, port: this.#port as number }]
+    const targets = isService
+      ? await this.#targets(turn, names)
+      : [{ name: this.#hostname, port: this.#port as number }]
     // new for each turn, because a question that is never answered keeps its place
     const lookups = new Concurrency(MAX_LIST_DIALS)
     const found = await Promise.all(targets.map(({ name, port }) => lookups.run(async () => {
@@ -180,11 +214,15 @@ class Turn {
     const lookup = async (): Promise<unknown> => this.#resolver.lookup?.(host, { all: true })
     const entries = await this.#ask(`any ${host}`, lookup, isEntry, 'of the system')
     // the system knows the name, so it does not matter that the name servers did not answer
-    if (entries.length > 0) for (const name of names) for (const type of ['A', 'AAAA']) this.#failures.delete(`${type} ${name}`)
+    if (entries.length > 0) {
+      for (const name of names) for (const type of ['A', 'AAAA']) this.#failures.delete(`${type} ${name}`)
+    }
     return entries.map(({ address }) => address)
   }
 
-  /** Returns the records of the first name that has any. A failure ends the search: a later name may be a stranger's. */
+  /**
+   * Returns the records of the first name that has any. A failure ends the search: a later name may be a stranger's.
+   */
   async #search<T> (names: string[], ask: (name: string) => Array<Promise<T[]>>): Promise<T[]> {
     for (const name of names) {
       const found = (await Promise.all(ask(name))).flat()
@@ -201,7 +239,12 @@ class Turn {
     return new Error(`${hostname} could not be resolved: ${texts.join('; ')}`, { cause: failures[0] })
   }
 
-  async #ask<T> (question: string, ask: () => Promise<unknown>, isOne: (answer: unknown) => answer is T, whose?: 'of the system'): Promise<T[]> {
+  async #ask<T>(
+    question: string,
+    ask: () => Promise<unknown>,
+    isOne: (answer: unknown) => answer is T,
+    whose?: 'of the system'
+  ): Promise<T[]> {
     const before = (this.#before.get(question) ?? []) as T[]
     let answers: T[]
     try {
@@ -221,7 +264,9 @@ class Turn {
 function usable<T> (question: string, answer: unknown, isOne: (answer: unknown) => answer is T): T[] {
   if (!Array.isArray(answer)) throw new TypeError(`${question}: expected an array of records, got ${show(answer)}`)
   const answers = answer.filter(isOne)
-  if (answers.length < answer.length && answers.length === 0) throw new TypeError(`${question}: expected records of that type, got ${answer.length} others`)
+  if (answers.length < answer.length && answers.length === 0) {
+    throw new TypeError(`${question}: expected records of that type, got ${answer.length} others`)
+  }
   return answers
 }
 
@@ -237,5 +282,12 @@ function isEntry (answer: unknown): answer is { address: string } {
 /** Whether an SRV record has a target: without a name it says that there is no such service. */
 function isTarget (answer: unknown): answer is Target {
   const { name, port } = (answer ?? {}) as Partial<Target>
-  return typeof name === 'string' && name !== '' && name !== '.' && Number.isInteger(port) && (port as number) > 0 && (port as number) <= MAX_PORT
+  return (
+    typeof name === 'string' &&
+    name !== '' &&
+    name !== '.' &&
+    Number.isInteger(port) &&
+    (port as number) > 0 &&
+    (port as number) <= MAX_PORT
+  )
 }

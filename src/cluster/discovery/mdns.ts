@@ -1,5 +1,5 @@
-// Discovery by multicast DNS. mdns() finds nodes on the local network; it is the default and needs no configuration. host() finds processes of this machine,
-// and sends nothing beyond the loopback interface.
+// Discovery by multicast DNS. mdns() finds nodes on the local network; it is the default and needs no configuration.
+// host() finds processes of this machine, and sends nothing beyond the loopback interface.
 
 import { isLoopback } from '../../transport/ip-ranges.js'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -41,12 +41,18 @@ export function mdns (init: MdnsInit = {}): Discovery {
     let isStopped = false
     const answers = new Throttle(systemClock, ANSWER_INTERVAL, () => {
       try {
-        const addresses = context.addresses().filter(address => !isLoopback(address)).map(address => `dnsaddr=${address.toString()}`).filter(text => text.length <= MAX_TXT_BYTES)
+        const addresses = context
+          .addresses()
+          .filter(address => !isLoopback(address))
+          .map(address => `dnsaddr=${address.toString()}`)
+          .filter(text => text.length <= MAX_TXT_BYTES)
         if (addresses.length === 0) return
         for (const mdns of [module?.mdns, ...onIPv6]) {
           mdns?.respond([
             { name: tag, type: 'PTR', ttl: 120, data: `${name}.${tag}` },
-            ...addresses.slice(0, MAX_ADDRESSES).map(data => ({ name: `${name}.${tag}`, type: 'TXT' as const, ttl: 120, data }))
+            ...addresses
+              .slice(0, MAX_ADDRESSES)
+              .map(data => ({ name: `${name}.${tag}`, type: 'TXT' as const, ttl: 120, data }))
           ])
         }
       } catch (err) {
@@ -58,8 +64,22 @@ export function mdns (init: MdnsInit = {}): Discovery {
         introductions.start()
         const { libp2pMdns, multicastDns } = await import('./multicast-dns.js')
         if (isStopped) return
-        onIPv6 = interfacesWithIPv6().map(zone => speakIPv6(multicastDns, { zone, tag, interval, context, onQuestion: () => { answers.call() }, onFound: addresses => { introductions.found(addresses) } }))
-        // `broadcast` announces only private addresses, so nobody would be found on a network with public ones. `answers` above responds instead
+        onIPv6 = interfacesWithIPv6().map(zone =>
+          speakIPv6(multicastDns, {
+            zone,
+            tag,
+            interval,
+            context,
+            onQuestion: () => {
+              answers.call()
+            },
+            onFound: addresses => {
+              introductions.found(addresses)
+            }
+          })
+        )
+        // `broadcast` announces only private addresses, so nobody would be found on a network with public ones.
+        // `answers` above responds instead
         const made = module = libp2pMdns({ serviceTag: tag, interval, peerName: name, broadcast: false })({
           peerId,
           logger: components.logger,
@@ -71,7 +91,9 @@ export function mdns (init: MdnsInit = {}): Discovery {
         let started: unknown
         const sockets = socketsMadeBy(() => { started = made.start() })
         for (const socket of sockets) if (made.mdns !== undefined) limitMulticast(made.mdns, socket)
-        made.mdns?.on('query', ({ questions }: Packet) => { if (questions.some(question => question.name === tag)) answers.call() })
+        made.mdns?.on('query', ({ questions }: Packet) => {
+          if (questions.some(question => question.name === tag)) answers.call()
+        })
         await started
         made._queryInterval?.unref()
       },
@@ -87,7 +109,8 @@ export function mdns (init: MdnsInit = {}): Discovery {
 }
 
 /** libp2p types the module as a discovery only, and starts and stops it itself. */
-type MdnsModule = ReturnType<ReturnType<typeof libp2pMdns>> & DiscoverySource & { mdns?: MulticastDNS, _queryInterval?: NodeJS.Timeout | null }
+type MdnsModule = ReturnType<ReturnType<typeof libp2pMdns>> &
+  DiscoverySource & { mdns?: MulticastDNS; _queryInterval?: NodeJS.Timeout | null }
 
 // libp2p's module speaks only IPv4, which a network, or some of its hosts, may lack. The code below adds IPv6.
 
@@ -106,15 +129,23 @@ interface IPv6Init {
 
 export function interfacesWithIPv6 (): string[] {
   try {
-    return Object.entries(networkInterfaces()).flatMap(([name, addresses]) => addresses?.some(({ family, internal }) => family === 'IPv6' && !internal) === true ? name : [])
+    return Object.entries(networkInterfaces()).flatMap(([name, addresses]) =>
+      addresses?.some(({ family, internal }) => family === 'IPv6' && !internal) === true ? name : []
+    )
   } catch {
     // listing the interfaces needs a free file descriptor
     return []
   }
 }
 
-/** Queries and listens on one interface. Sends the first query twice, because a node that starts at the same moment may not listen yet. */
-function speakIPv6 (multicastDns: typeof createMulticastDns, { zone, tag, interval, context: { log }, onQuestion, onFound }: IPv6Init): MulticastDNS {
+/**
+ * Queries and listens on one interface. Sends the first query twice, because a node that starts at the same moment may
+ * not listen yet.
+ */
+function speakIPv6 (
+  multicastDns: typeof createMulticastDns,
+  { zone, tag, interval, context: { log }, onQuestion, onFound }: IPv6Init
+): MulticastDNS {
   const udp = createSocket({ type: 'udp6', reuseAddr: true, ipv6Only: true })
   const mdns = multicastDns({ type: 'udp6', ip: IPV6_GROUP, interface: `::%${zone}`, bind: false, socket: udp })
   limitMulticast(mdns, udp)
@@ -153,7 +184,10 @@ const LOOPBACK = '127.0.0.1'
 const PORT = 5353
 /** A TXT string holds 255 bytes. */
 const MAX_TXT_BYTES = 255
-/** Milliseconds after its start at which a node queries. Processes that start together hear each other by the second query. */
+/**
+ * Milliseconds after its start at which a node queries. Processes that start together hear each other by the second
+ * query.
+ */
 const FIRST_QUERIES = [0, 100, 300, 600, 1_000] as const
 /** Least milliseconds between two answers of one node, RFC 6762 §6: every node hears each answer. */
 const ANSWER_INTERVAL = 1_000
@@ -175,7 +209,10 @@ class HostSource implements DiscoverySource {
   readonly #tag: string
   readonly #introductions: FoundPeers
   readonly #answers: Throttle
-  /** A query was heard since this node's last turn, possibly its own. This node need not ask then: all processes hear the answers. */
+  /**
+   * A query was heard since this node's last turn, possibly its own. This node need not ask then: all processes hear
+   * the answers.
+   */
   #isAsked = false
   /** Whether another process has answered. */
   #isAnswered = false
@@ -227,17 +264,31 @@ class HostSource implements DiscoverySource {
   }
 
   #query (count: number): void {
-    // a node hears its own query, too. Needless first queries would use up the answers of the next second, and the next process of a deploy would wait for them
-    if (count < FIRST_QUERIES.length ? !this.#isAnswered : !this.#isAsked) this.#socket?.query({ questions: [{ name: this.#tag, type: 'PTR' }] })
+    // a node hears its own query, too. Needless first queries would use up the answers of the next second, and the next
+    // process of a deploy would wait for them
+    if (count < FIRST_QUERIES.length ? !this.#isAnswered : !this.#isAsked) {
+      this.#socket?.query({ questions: [{ name: this.#tag, type: 'PTR' }] })
+    }
     this.#isAsked = false
-    if (count + 1 >= FIRST_QUERIES.length && !this.#isAnswered) this.#context.log('no other process of this machine has answered yet for cluster "%s"', this.#context.cluster)
-    const pause = count + 1 < FIRST_QUERIES.length ? (FIRST_QUERIES[count + 1] as number) - (FIRST_QUERIES[count] as number) : this.#interval
-    this.#timer = this.#clock.setTimeout(() => { this.#query(count + 1) }, pause)
+    if (count + 1 >= FIRST_QUERIES.length && !this.#isAnswered) {
+      this.#context.log('no other process of this machine has answered yet for cluster "%s"', this.#context.cluster)
+    }
+    const pause =
+      count + 1 < FIRST_QUERIES.length
+        ? (FIRST_QUERIES[count + 1] as number) - (FIRST_QUERIES[count] as number)
+        : this.#interval
+    this.#timer = this.#clock.setTimeout(() => {
+      this.#query(count + 1)
+    }, pause)
   }
 
   #respond (): void {
     const name = `${this.#context.peerId.toString()}.${this.#tag}`
-    const addresses = this.#context.addresses().filter(isLoopback).map(String).filter(text => text.length <= MAX_TXT_BYTES)
+    const addresses = this.#context
+      .addresses()
+      .filter(isLoopback)
+      .map(String)
+      .filter(text => text.length <= MAX_TXT_BYTES)
     if (addresses.length === 0) return
     this.#socket?.respond([
       { name: this.#tag, type: 'PTR', ttl: 120, data: name },
@@ -253,7 +304,11 @@ class HostSource implements DiscoverySource {
   }
 }
 
-/** The addresses in an answer for `tag`. Looks at the first MAX_ADDRESSES texts only, because finding that a text is no address takes time. @internal */
+/**
+ * The addresses in an answer for `tag`. Looks at the first MAX_ADDRESSES texts only, because finding that a text is no
+ * address takes time.
+ * @internal
+ */
 export function addressesIn ({ answers }: Pick<Packet, 'answers'>, tag: string, read = parse): Multiaddr[] {
   if (!answers.some(answer => answer.type === 'PTR' && answer.name === tag)) return []
   const texts = answers.flatMap(answer => answer.type === 'TXT' && answer.name.endsWith(tag) ? answer.data : [])
@@ -270,13 +325,19 @@ function parse (text: string): Multiaddr[] {
   }
 }
 
-/** The DNS name under which members of a cluster find each other. libp2p's default is shared by all libp2p programs of a LAN. A hash, because DNS labels are short. */
+/**
+ * The DNS name under which members of a cluster find each other. libp2p's default is shared by all libp2p programs of a
+ * LAN. A hash, because DNS labels are short.
+ */
 export function serviceTag (cluster: string): string {
   const hash = createHash('sha256').update(cluster).digest('hex').slice(0, 16)
   return `_groupcache-${hash}._udp.local`
 }
 
-/** Lets a task run once in an interval at the most. All nodes hear a multicast, so a single answer serves fifty that ask at once. */
+/**
+ * Lets a task run once in an interval at the most. All nodes hear a multicast, so a single answer serves fifty that ask
+ * at once.
+ */
 export class Throttle {
   readonly #clock: Clock
   readonly #interval: number
@@ -311,16 +372,24 @@ export class Throttle {
   }
 }
 
-/** Two members find each other at the same time: the lower id dials, and the other waits so many milliseconds for that. */
+/**
+ * Two members find each other at the same time: the lower id dials, and the other waits so many milliseconds for that.
+ */
 const DIAL_PATIENCE = 300
-/** Peers that are connected to at a time. The first peers tell this node of the others, which need not be dialled here then. */
+/**
+ * Peers that are connected to at a time. The first peers tell this node of the others, which need not be dialled here
+ * then.
+ */
 const MAX_CONNECTING = 2
 
 /** Connects to the peers that multicast DNS has found. */
 export class FoundPeers {
   readonly #context: DiscoveryContext
   readonly #clock: Clock
-  /** By peer id: peers that are being connected to, or with the timer after which they will be. At most MAX_LISTED_ADDRESSES. */
+  /**
+   * By peer id: peers that are being connected to, or with the timer after which they will be. At most
+   * MAX_LISTED_ADDRESSES.
+   */
   readonly #underWay = new Map<string, Timer | undefined>()
   readonly #dials = new Concurrency(MAX_CONNECTING)
   readonly #order = new DialOrder()
@@ -342,8 +411,9 @@ export class FoundPeers {
   }
 
   /**
-   * Connects to the peers at `addresses`, but not to this node, nor to peers that are connected, or about to be. Addresses
-   * without a peer id are ignored. The first address of a peer that answers is enough. A failure is only logged: the source will find the peer again.
+   * Connects to the peers at `addresses`, but not to this node, nor to peers that are connected, or about to be.
+   * Addresses without a peer id are ignored. The first address of a peer that answers is enough. A failure is only
+   * logged: the source will find the peer again.
    */
   found (addresses: readonly Multiaddr[]): void {
     if (this.#stopping.signal.aborted) return

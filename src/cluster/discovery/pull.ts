@@ -1,5 +1,6 @@
-// Discovery by asking a function again and again: Consul, the Kubernetes API, a database table. This file also has helpers that other sources share: reading a list,
-// retrying after failures, and limiting how often a failure is logged.
+// Discovery by asking a function again and again: Consul, the Kubernetes API, a database table. This file also has
+// helpers that other sources share: reading a list, retrying after failures, and limiting how often a failure is
+// logged.
 
 import { durationOption, functionOption, optionsObject } from '../../api/validation.js'
 import { LIST_TIMEOUT, MAX_LISTED_ADDRESSES } from '../../util/constants.js'
@@ -12,7 +13,9 @@ import type { Duration } from '../../api/types/group.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-export type PullFunction = (options: { signal: AbortSignal }) => Iterable<string | Multiaddr> | Promise<Iterable<string | Multiaddr>>
+export type PullFunction = (options: {
+  signal: AbortSignal
+}) => Iterable<string | Multiaddr> | Promise<Iterable<string | Multiaddr>>
 
 export interface PullInit {
   /** Time between two calls. @default 10_000 */
@@ -40,14 +43,20 @@ export interface PollingInit {
   what: string
   /** Milliseconds between an answer and the next question. */
   interval: number
-  /** `jitter`: the part of the interval by which pauses vary. `first`: milliseconds of the first pause while no address is known. Absent = all pauses are the interval. */
+  /**
+   * `jitter`: the part of the interval by which pauses vary. `first`: milliseconds of the first pause while no address
+   * is known. Absent = all pauses are the interval.
+   */
   eager?: { jitter: number, first: number }
   ask: (options: { signal: AbortSignal }) => unknown
   clock?: Clock | undefined
   random?: (() => number) | undefined
 }
 
-/** Asks for a list of addresses again and again. When that fails, the addresses known so far stay, and are handed on again. */
+/**
+ * Asks for a list of addresses again and again. When that fails, the addresses known so far stay, and are handed on
+ * again.
+ */
 export class Polling implements DiscoverySource {
   readonly #context: DiscoveryContext
   readonly #init: PollingInit
@@ -99,12 +108,16 @@ export class Polling implements DiscoverySource {
       if (signal.aborted) return []
       this.#failures = 0
       if (fault === undefined && this.#complaint.noteSuccess()) log('%s answers again', what)
-      if (fault !== undefined && this.#complaint.noteFailure(fault)) log.error('%s answers with what is no address - %s', what, fault)
+      if (fault !== undefined && this.#complaint.noteFailure(fault)) {
+        log.error('%s answers with what is no address - %s', what, fault)
+      }
       // the part that cannot be read may have named any of the addresses known so far
       this.#known = fault === undefined ? addresses : readList([...addresses, ...this.#known]).addresses
     } catch (err) {
       this.#failures++
-      if (!signal.aborted && this.#complaint.noteFailure(err)) log.error('%s failed, what is known stays - %e', what, err)
+      if (!signal.aborted && this.#complaint.noteFailure(err)) {
+        log.error('%s failed, what is known stays - %e', what, err)
+      }
     }
     return this.#known
   }
@@ -132,7 +145,9 @@ export class Polling implements DiscoverySource {
   #pause (): number {
     const { interval, eager } = this.#init
     if (eager === undefined) return interval
-    if (this.#known.length === 0) return backoff(this.#failures, this.#random, { first: Math.min(eager.first, interval), max: interval })
+    if (this.#known.length === 0) {
+      return backoff(this.#failures, this.#random, { first: Math.min(eager.first, interval), max: interval })
+    }
     return interval * (1 - eager.jitter + 2 * eager.jitter * this.#random())
   }
 }
@@ -144,7 +159,10 @@ export interface FoundList {
   fault: string | undefined
 }
 
-/** Reads an address without the blanks, line ends and byte order mark that a file or a divided text leaves around it. @throws InvalidParametersError */
+/**
+ * Reads an address without the blanks, line ends and byte order mark that a file or a divided text leaves around it.
+ * @throws InvalidParametersError
+ */
 export function listedAddress (item: string | Multiaddr): Multiaddr {
   return parseAddress(typeof item === 'string' ? item.trim() : item)
 }
@@ -155,7 +173,9 @@ export function listedAddress (item: string | Multiaddr): Multiaddr {
  * @throws TypeError when it is no iterable, or a string; and whatever the list throws while it is read
  */
 export function readList (list: unknown): FoundList {
-  if (list === null || typeof list !== 'object' || !(Symbol.iterator in list)) throw new TypeError(`expected an iterable of multiaddrs, got ${show(list)}`)
+  if (list === null || typeof list !== 'object' || !(Symbol.iterator in list)) {
+    throw new TypeError(`expected an iterable of multiaddrs, got ${show(list)}`)
+  }
   const addresses = new Map<string, Multiaddr>()
   const faults: string[] = []
   let read = 0
@@ -186,7 +206,10 @@ export function backoff (failures: number, random: () => number, { first = 250, 
   return cap * (0.5 + 0.5 * random())
 }
 
-/** Decides when the log tells of a failure that repeats: when it begins, when it becomes another failure, and when it is over. */
+/**
+ * Decides when the log tells of a failure that repeats: when it begins, when it becomes another failure, and when it is
+ * over.
+ */
 export class Complaint {
   #last: string | undefined
 

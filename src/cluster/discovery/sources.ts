@@ -1,5 +1,5 @@
-// Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and stops, the other sources go on,
-// and the known peers stay. This file also dials the addresses that a source lists.
+// Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and
+// stops, the other sources go on, and the known peers stay. This file also dials the addresses that a source lists.
 
 import { Concurrency, dropOldest } from '../../util/limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../../util/constants.js'
@@ -16,12 +16,18 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** What the sources need of the cluster. */
 interface Finds {
-  /** Whether the members are what the sources list: manual membership. Otherwise lists only say where members may be found. */
+  /**
+   * Whether the members are what the sources list: manual membership. Otherwise lists only say where members may be
+   * found.
+   */
   readonly isManual: boolean
   connect: (peer: string | Multiaddr, options?: AbortOptions) => Promise<PeerId>
   isSettled: (peer: PeerId) => boolean
   whose: (address: Multiaddr) => Whose | undefined
-  /** Makes `peers` the peers, and leaves those whose ids are in `keep`. @throws AggregateError of those that could not be added */
+  /**
+   * Makes `peers` the peers, and leaves those whose ids are in `keep`.
+   * @throws AggregateError of those that could not be added
+   */
   replace: (peers: readonly Multiaddr[], keep: ReadonlySet<string>) => Promise<void>
 }
 
@@ -138,7 +144,10 @@ export class Sources {
     return peerId
   }
 
-  /** Warns once if this member stays alone while the listed addresses are all of an IP version that it does not listen on. */
+  /**
+   * Warns once if this member stays alone while the listed addresses are all of an IP version that it does not listen
+   * on.
+   */
   #checkIpVersion (listed: readonly Multiaddr[]): void {
     const { clock, context } = this.#init
     const versions = [ipVersionOf(listed), ipVersionOf(context.addresses())]
@@ -158,13 +167,18 @@ export class Sources {
     const { addresses, fault } = readList(peers)
     const complaint = fault ?? (addresses.length === 0 ? 'it is empty' : undefined)
     if (complaint === undefined) found.badList.noteSuccess()
-    else if (found.badList.noteFailure(complaint)) log.error('a list of addresses is not as it should be, what is known stays: %s', complaint)
+    else if (found.badList.noteFailure(complaint)) {
+      log.error('a list of addresses is not as it should be, what is known stays: %s', complaint)
+    }
     if (addresses.length === 0) return undefined
     // the part that cannot be read may have named any of the peers known so far
     return fault === undefined ? addresses : readList([...addresses, ...found.list]).addresses
   }
 
-  /** Replacements run one after the other, the last one with all lists as they are by then: two at a time would undo each other. */
+  /**
+   * Replacements run one after the other, the last one with all lists as they are by then: two at a time would undo
+   * each other.
+   */
   async #replace (): Promise<void> {
     this.#isNews = true
     this.#replacing ??= this.#replaceWhileNews().finally(() => { this.#replacing = undefined })
@@ -181,7 +195,9 @@ export class Sources {
         await finds.replace(this.#found.flatMap(({ list }) => list), keep)
         if (this.#unreached.noteSuccess()) log('all listed peers are reached')
       } catch (err) {
-        if (this.#running.length > 0 && this.#unreached.noteFailure(err)) log.error('not all listed peers are reached, they are tried again - %e', err)
+        if (this.#running.length > 0 && this.#unreached.noteFailure(err)) {
+          log.error('not all listed peers are reached, they are tried again - %e', err)
+        }
       }
     }
   }
@@ -194,7 +210,9 @@ export class Sources {
 
 /** Returns '4' or '6' if there are addresses, and all of them are of that IP version. */
 function ipVersionOf (addresses: readonly Multiaddr[]): string | undefined {
-  return ['4', '6'].find(version => addresses.length > 0 && addresses.every(each => String(each).startsWith(`/ip${version}`)))
+  return ['4', '6'].find(
+    version => addresses.length > 0 && addresses.every(each => String(each).startsWith(`/ip${version}`))
+  )
 }
 
 function isSource (value: unknown): value is DiscoverySource {

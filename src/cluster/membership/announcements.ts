@@ -1,26 +1,32 @@
-// How members that know little of each other get to know the rest, and what a member tells all others: that it is there, that it is alive, that another is dead.
+// How members that know little of each other get to know the rest, and what a member tells all others: that it is
+// there, that it is alive, that another is dead.
 
 import type { Timers } from './surroundings.js'
 import type { MemberRecord } from './member-record.js'
 
 /**
- * Mean pause in milliseconds. A node that learns of new members keeps asking one random member at a time, until it learns nothing
- * new: that spreads a mass join in a few rounds, even while everybody is connected to one seed only.
+ * Mean pause in milliseconds. A node that learns of new members keeps asking one random member at a time, until it
+ * learns nothing new: that spreads a mass join in a few rounds, even while everybody is connected to one seed only.
  */
 const ASK_ON_AFTER = 200
-/** Milliseconds after which the node tells the others of itself: new members may not know it. Gossip links take a moment to form. */
+/**
+ * Milliseconds after which the node tells the others of itself: new members may not know it. Gossip links take a moment
+ * to form.
+ */
 const ANNOUNCE_AFTER = 1_000
 /**
- * Where many members start at once, each learns of new ones all the time, and each announcement costs each other member a signature to check. So a node rests
- * before it repeats its announcement: this many milliseconds for each member beyond a few.
+ * Where many members start at once, each learns of new ones all the time, and each announcement costs each other member
+ * a signature to check. So a node rests before it repeats its announcement: this many milliseconds for each member
+ * beyond a few.
  */
 const REST_PER_MEMBER = 400
 const FEW_MEMBERS = 8
 /** The longest rest, in milliseconds. Tables are swapped by then anyway. */
 const MAX_REST = 30_000
 /**
- * Newcomers may come to a busy seed with long gaps, and their announcements get lost while gossip links form. So among more than `many` members a node asks its sponsor again
- * after the last new member, `times` times and `every` ms apart: a table costs two members time, an announcement all of them.
+ * Newcomers may come to a busy seed with long gaps, and their announcements get lost while gossip links form. So among
+ * more than `many` members a node asks its sponsor again after the last new member, `times` times and `every` ms apart:
+ * a table costs two members time, an announcement all of them.
  */
 const ASK_AGAIN = { many: 16, times: 3, every: 3_000 }
 
@@ -110,7 +116,10 @@ export class Acquaintance {
   }
 }
 
-/** Milliseconds between two refutations; the next one answers all that was said meanwhile. Far less than any suspicion lasts. */
+/**
+ * Milliseconds between two refutations; the next one answers all that was said meanwhile. Far less than any suspicion
+ * lasts.
+ */
 const REFUTATION_PAUSE = 250
 
 export interface RefutationsInit {
@@ -122,7 +131,10 @@ export interface RefutationsInit {
 /** Contradicts what is said of this node: at once, but no more often than the others can use it. */
 export class Refutations {
   readonly #init: RefutationsInit
-  /** The highest incarnation at which others said something false of this node; undefined = nothing is to be contradicted. */
+  /**
+   * The highest incarnation at which others said something false of this node; undefined = nothing is to be
+   * contradicted.
+   */
   #claimed: number | undefined
   #isPausing = false
 
@@ -167,8 +179,8 @@ export interface DeathNoticesInit {
 }
 
 /**
- * When a process is killed, all members that were connected to it notice at the same moment. It is enough that a single one of them
- * tells the members that could not see it.
+ * When a process is killed, all members that were connected to it notice at the same moment. It is enough that a single
+ * one of them tells the members that could not see it.
  */
 export class DeathNotices {
   readonly #init: DeathNoticesInit

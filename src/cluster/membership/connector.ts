@@ -78,14 +78,20 @@ export interface RediallerInit {
   dead: () => string[]
 }
 
-/** The most turns for which a refusing member is not dialled. Not for ever: a firewall may refuse on behalf of a partition's other half, which only redialling finds again. */
+/**
+ * The most turns for which a refusing member is not dialled. Not for ever: a firewall may refuse on behalf of a
+ * partition's other half, which only redialling finds again.
+ */
 const MAX_REST = 8
 
 /** Redials members that are dead: after a partition that is what brings the halves together again. */
 export class Redialler {
   readonly #init: RediallerInit
   readonly #underWay = new Set<string>()
-  /** Members whose host refuses: each is left alone until turn `until`, and after the next refusal for twice as many turns. */
+  /**
+   * Members whose host refuses: each is left alone until turn `until`, and after the next refusal for twice as many
+   * turns.
+   */
   readonly #resting = new Map<string, { until: number, turns: number }>()
   #turn = 0
 
@@ -112,7 +118,11 @@ export class Redialler {
     this.#underWay.delete(id)
   }
 
-  /** Backs off from a member whose host refuses. Otherwise: 1. a process dies, and another one starts at its address; 2. all members of that host go on dialling the dead one; 3. the new one counts these as failed attempts, and lets nobody of that host in. */
+  /**
+   * Backs off from a member whose host refuses. Otherwise: 1. a process dies, and another one starts at its address; 2.
+   * all members of that host go on dialling the dead one; 3. the new one counts these as failed attempts, and lets
+   * nobody of that host in.
+   */
   #rest (id: string, outcome: Awaited<ReturnType<MembershipTransport['connect']>>): void {
     if (outcome !== 'refused') {
       this.#resting.delete(id)

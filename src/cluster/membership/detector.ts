@@ -10,15 +10,39 @@ import type { Timing, TimingPreset } from '../../api/types/groupcache.js'
  *
  *     time to the first probe + probeTimeout + suspicion + probeTimeout,      suspicionMin ≤ suspicion ≤ suspicionMax
  *
- * The first term is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default, gives a frozen process
- * up after 3.5 to 5 s as a rule, and never a process that stalls for 3 s; `local` takes 2.5 s at the least. Less would be
- * wrong, not only hasty: a process that was frozen for MAX_STANDSTILL asks what it missed when it wakes, and a shorter
- * freeze must therefore not have cost it its keys.
+ * The first term is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default,
+ * gives a frozen process up after 3.5 to 5 s as a rule, and never a process that stalls for 3 s; `local` takes 2.5 s at
+ * the least. Less would be wrong, not only hasty: a process that was frozen for MAX_STANDSTILL asks what it missed when
+ * it wakes, and a shorter freeze must therefore not have cost it its keys.
  */
 export const TIMINGS: Readonly<Record<TimingPreset, Timing>> = {
-  local: { probeInterval: 150, probeTimeout: 300, suspicionMin: 1_900, suspicionMax: 3_800, indirectProbes: 3, redialInterval: 500, exchangeInterval: 30_000 },
-  lan: { probeInterval: 300, probeTimeout: 500, suspicionMin: 2_600, suspicionMax: 5_200, indirectProbes: 3, redialInterval: 1_000, exchangeInterval: 30_000 },
-  wan: { probeInterval: 1_000, probeTimeout: 2_000, suspicionMin: 6_000, suspicionMax: 18_000, indirectProbes: 3, redialInterval: 3_000, exchangeInterval: 30_000 }
+  local: {
+    probeInterval: 150,
+    probeTimeout: 300,
+    suspicionMin: 1_900,
+    suspicionMax: 3_800,
+    indirectProbes: 3,
+    redialInterval: 500,
+    exchangeInterval: 30_000
+  },
+  lan: {
+    probeInterval: 300,
+    probeTimeout: 500,
+    suspicionMin: 2_600,
+    suspicionMax: 5_200,
+    indirectProbes: 3,
+    redialInterval: 1_000,
+    exchangeInterval: 30_000
+  },
+  wan: {
+    probeInterval: 1_000,
+    probeTimeout: 2_000,
+    suspicionMin: 6_000,
+    suspicionMax: 18_000,
+    indirectProbes: 3,
+    redialInterval: 3_000,
+    exchangeInterval: 30_000
+  }
 }
 
 export interface DetectorInit {
@@ -35,9 +59,15 @@ export interface DetectorInit {
   onPeriod: () => void
 }
 
-/** Fraction of the probe's timeout after which others are asked to probe too: most answers have come by then, and indirect ones need as long again. */
+/**
+ * Fraction of the probe's timeout after which others are asked to probe too: most answers have come by then, and
+ * indirect ones need as long again.
+ */
 const DIRECT_SHARE = 0.4
-/** Milliseconds after which a crowded process holds a member's silence against it all the same: it may be crowded with dials to the dead. */
+/**
+ * Milliseconds after which a crowded process holds a member's silence against it all the same: it may be crowded with
+ * dials to the dead.
+ */
 const MAX_EXCUSED = 60_000
 
 export class Detector {
@@ -80,7 +110,10 @@ export class Detector {
     }
   }
 
-  /** A process that is behind with its handshakes cannot tell who is silent. If it gave members up, all would have to connect and catch up once more. */
+  /**
+   * A process that is behind with its handshakes cannot tell who is silent. If it gave members up, all would have to
+   * connect and catch up once more.
+   */
   #excuse (id: string): boolean {
     const { clock, transport } = this.#init
     if (transport.isCrowded?.() !== true) {
@@ -122,7 +155,8 @@ export class Detector {
       return true
     }
     const left = timeout - (clock.now() - begin)
-    const helpers = left <= 0 ? [] : this.order.sample(timing.indirectProbes, other => other !== id && transport.isConnected(other))
+    const helpers =
+      left <= 0 ? [] : this.order.sample(timing.indirectProbes, other => other !== id && transport.isConnected(other))
     const asked = helpers.map(via => transport.pingBy(via, id, left))
     if (await anyOf([direct, ...asked.map(answer => answer.then(heard => heard === 'answers'))])) return true
     const answers = await Promise.all(asked)
@@ -154,7 +188,9 @@ export class AwakeTime {
   readonly #clock: Clock
   readonly #tolerance: number
   #slept = 0
-  /** {@link Clock.now} when the last sleep began, as far as is known, when it ended, and when the sleep before it ended. */
+  /**
+   * {@link Clock.now} when the last sleep began, as far as is known, when it ended, and when the sleep before it ended.
+   */
   #from = -Infinity
   #to = -Infinity
   #before = -Infinity

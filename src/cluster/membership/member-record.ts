@@ -1,4 +1,5 @@
-// The record that describes a member, the rule for which of two records is newer, and the table of each member's newest record.
+// The record that describes a member, the rule for which of two records is newer, and the table of each member's newest
+// record.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES, MAX_MEMBERS, TOMBSTONE_TTL } from '../../util/constants.js'
 import type { MemberState } from '../../api/types/group.js'
@@ -13,15 +14,20 @@ export interface MemberRecord {
   /** Only the member itself raises this, to contradict what is said of it. */
   readonly incarnation: number
   /**
-   * When its process took the name, in milliseconds of the wall clock since 1970: of two live processes the older one has the name. It is compared
-   * with the `since` of the other process, and nothing else.
+   * When its process took the name, in milliseconds of the wall clock since 1970: of two live processes the older one
+   * has the name. It is compared with the `since` of the other process, and nothing else.
    */
   readonly since: number
   /** Multiaddrs, peer id included. */
   readonly addresses: readonly string[]
-  /** The member's application; absent if the user named the cluster. For this and the following fields only the member's own word counts: others may have left them out. */
+  /**
+   * The member's application; absent if the user named the cluster. For this and the following fields only the member's
+   * own word counts: others may have left them out.
+   */
   readonly app?: string
-  /** The member's groups, as the cluster layer writes them; absent = it does not say, and is taken to have every group. */
+  /**
+   * The member's groups, as the cluster layer writes them; absent = it does not say, and is taken to have every group.
+   */
   readonly groups?: string
   /** The part of the network that the member runs in, as the user named it. */
   readonly zone?: string
@@ -48,7 +54,9 @@ const OWN_WORD = {
 type OwnWord = Pick<MemberRecord, keyof typeof OWN_WORD>
 const OWN_WORDS = Object.keys(OWN_WORD) as Array<keyof OwnWord>
 
-/** At the same incarnation the worse news wins: only the member itself can take it back, with a higher one (SWIM §4.2). */
+/**
+ * At the same incarnation the worse news wins: only the member itself can take it back, with a higher one (SWIM §4.2).
+ */
 const SEVERITY: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 
 export const MAX_INCARNATION = Number.MAX_SAFE_INTEGER - 1
@@ -78,14 +86,27 @@ export function parseRecord (value: unknown): MemberRecord | undefined {
   if (typeof name !== 'string' || name.length === 0 || Buffer.byteLength(name) > MAX_NAME_BYTES) return undefined
   if (typeof weight !== 'number' || !(weight === 0 || (weight >= MIN_WEIGHT && weight <= MAX_WEIGHT))) return undefined
   if (typeof state !== 'string' || !Object.hasOwn(SEVERITY, state)) return undefined
-  if (!Number.isSafeInteger(incarnation) || (incarnation as number) < 0 || (incarnation as number) > MAX_INCARNATION) return undefined
+  if (!Number.isSafeInteger(incarnation) || (incarnation as number) < 0 || (incarnation as number) > MAX_INCARNATION) {
+    return undefined
+  }
   if (!Number.isSafeInteger(since) || (since as number) < 0) return undefined
   if (!Array.isArray(addresses) || addresses.length > MAX_ADDRESSES || !addresses.every(isAddress)) return undefined
-  return { id, name, weight, state: state as MemberState, incarnation: incarnation as number, since: since as number, addresses: addresses as string[], ...ownWordIn(rest) }
+  return {
+    id,
+    name,
+    weight,
+    state: state as MemberState,
+    incarnation: incarnation as number,
+    since: since as number,
+    addresses: addresses as string[],
+    ...ownWordIn(rest)
+  }
 }
 
 function ownWordIn (record: Readonly<Record<string, unknown>>): OwnWord {
-  return Object.fromEntries(OWN_WORDS.filter(field => isText(record[field], OWN_WORD[field])).map(field => [field, record[field]]))
+  return Object.fromEntries(
+    OWN_WORDS.filter(field => isText(record[field], OWN_WORD[field])).map(field => [field, record[field]])
+  )
 }
 
 function isText (value: unknown, maxBytes: number): value is string {
@@ -111,7 +132,13 @@ function isAddress (value: unknown): boolean {
 
 /** Whether two records of a member differ in nothing but, perhaps, their incarnation. */
 export function saysTheSame (a: MemberRecord, b: MemberRecord): boolean {
-  return a.state === b.state && a.name === b.name && a.weight === b.weight && a.since === b.since && sameList(a.addresses, b.addresses)
+  return (
+    a.state === b.state &&
+    a.name === b.name &&
+    a.weight === b.weight &&
+    a.since === b.since &&
+    sameList(a.addresses, b.addresses)
+  )
 }
 
 export function sameList (a: readonly string[], b: readonly string[]): boolean {

@@ -59,9 +59,32 @@ export class Membership {
     const publish = (news: MemberRecord): void => { transport.publish(news) }
     const notices = new DeathNotices({ timers, random, publish })
     const strangers = this.#strangers = new Strangers({ transport, timers })
-    this.#verdicts = new Verdicts({ self: init.self.id, clock, table: this.#table, detector: this.#detector, notices, strangers, timing, publish, onChange: change => { this.#onChange(change) } })
-    this.#redialler = new Redialler({ transport, timers, random, interval: timing.redialInterval, dead: () => this.#table.met().flatMap(({ state, id }) => state === 'dead' ? id : []) })
-    this.#refutations = new Refutations({ timers, contradict: incarnation => { this.#contradict(incarnation) } })
+    this.#verdicts = new Verdicts({
+      self: init.self.id,
+      clock,
+      table: this.#table,
+      detector: this.#detector,
+      notices,
+      strangers,
+      timing,
+      publish,
+      onChange: change => {
+        this.#onChange(change)
+      }
+    })
+    this.#redialler = new Redialler({
+      transport,
+      timers,
+      random,
+      interval: timing.redialInterval,
+      dead: () => this.#table.met().flatMap(({ state, id }) => (state === 'dead' ? id : []))
+    })
+    this.#refutations = new Refutations({
+      timers,
+      contradict: incarnation => {
+        this.#contradict(incarnation)
+      }
+    })
     this.#acquaintance = new Acquaintance({
       timers,
       random,
@@ -91,7 +114,13 @@ export class Membership {
     const { state, incarnation } = this.#self
     // after a goodbye the others believe only a higher incarnation
     this.#isNews = state === 'left'
-    this.#self = { ...this.#self, ...initial, addresses, state: 'alive', incarnation: this.#isNews ? incarnation + 1 : incarnation }
+    this.#self = {
+      ...this.#self,
+      ...initial,
+      addresses,
+      state: 'alive',
+      incarnation: this.#isNews ? incarnation + 1 : incarnation
+    }
     this.#table.merge(this.#self, this.#init.clock.now())
     this.#acquaintance.announce()
     this.#timers.every(this.#init.timing.exchangeInterval, () => { this.#exchangeWithOne() })
@@ -106,8 +135,8 @@ export class Membership {
   }
 
   /**
-   * Sets this node's groups. One announcement covers groups that begin together. The pause before it doubles each time, and halves
-   * for each half minute without news: members of version 0.1 ignore a member that keeps changing.
+   * Sets this node's groups. One announcement covers groups that begin together. The pause before it doubles each time,
+   * and halves for each half minute without news: members of version 0.1 ignore a member that keeps changing.
    *
    * @param groups - see {@link MemberRecord.groups}
    */
@@ -117,7 +146,10 @@ export class Membership {
     if (!this.#isRunning || this.#isTellingGroups) return
     this.#isTellingGroups = true
     const { clock } = this.#init
-    this.#groupsPause = Math.max(GROUPS_PAUSE, this.#groupsPause / 2 ** Math.floor((clock.now() - this.#toldGroupsAt) / MAX_GROUPS_PAUSE))
+    this.#groupsPause = Math.max(
+      GROUPS_PAUSE,
+      this.#groupsPause / 2 ** Math.floor((clock.now() - this.#toldGroupsAt) / MAX_GROUPS_PAUSE)
+    )
     this.#timers.after(this.#groupsPause, () => {
       this.#toldGroupsAt = clock.now()
       this.#isTellingGroups = false
@@ -125,7 +157,9 @@ export class Membership {
       if (this.#self.state === 'left') return
       this.#speak({ ...this.#self, incarnation: this.#self.incarnation + 1 })
       // news reaches nobody on a connection that has just opened
-      for (const id of this.#detector.order.sample(MAX_TOLD_DIRECTLY, other => this.#init.transport.isConnected(other))) this.connected(id)
+      for (const id of this.#detector.order.sample(MAX_TOLD_DIRECTLY, other =>
+        this.#init.transport.isConnected(other)
+      )) { this.connected(id) }
       this.#acquaintance.announce()
     })
   }
@@ -138,7 +172,10 @@ export class Membership {
     return told
   }
 
-  /** Tells the others that this node owns nothing any more, because it is about to leave. On its own ring it stays until {@link withdraw}: members that have not heard of it go on asking this node. */
+  /**
+   * Tells the others that this node owns nothing any more, because it is about to leave. On its own ring it stays until
+   * {@link withdraw}: members that have not heard of it go on asking this node.
+   */
   announceWithdrawal (): Promise<void> {
     return this.#tellAll({ ...this.#self, weight: 0, incarnation: this.#self.incarnation + 1 })
   }
@@ -151,7 +188,9 @@ export class Membership {
     return this.#tellAll({ ...this.#self, state: 'left' })
   }
 
-  /** Announces this node's new record by gossip, and directly to each connected member, which then has it for certain. */
+  /**
+   * Announces this node's new record by gossip, and directly to each connected member, which then has it for certain.
+   */
   async #tellAll (self: MemberRecord): Promise<void> {
     this.#self = self
     this.#table.merge(self, this.#init.clock.now())
@@ -180,7 +219,10 @@ export class Membership {
     return this.#table.all()
   }
 
-  /** What this node sends in an exchange: its own record first, then those of members that it has met. Members that it has not met speak for themselves. */
+  /**
+   * What this node sends in an exchange: its own record first, then those of members that it has met. Members that it
+   * has not met speak for themselves.
+   */
   records (): MemberRecord[] {
     return [this.#self, ...this.#table.met().filter(({ id }) => id !== this.#self.id)]
   }
@@ -218,7 +260,8 @@ export class Membership {
     for (const record of records) {
       if (record.id === this.#self.id) this.#refute(record)
       else if (record.id !== from) isNew = this.#verdicts.takeSecondHand(from, record) || isNew
-      // the sponsor may come to know more; any other new peer has just told all that it knows, and strangers that it names are looked up
+      // the sponsor may come to know more; any other new peer has just told all that it knows, and strangers that it
+      // names are looked up
       else if (this.#verdicts.takeOwnWord(record) && from === this.#verdicts.sponsor) isNew = true
     }
     this.#table.meet(from)
@@ -257,7 +300,10 @@ export class Membership {
 
   #contradict (incarnation: number): void {
     if (this.#self.state === 'left') return
-    this.#speak({ ...this.#self, incarnation: Math.min(Math.max(incarnation, this.#self.incarnation) + 1, MAX_INCARNATION) })
+    this.#speak({
+      ...this.#self,
+      incarnation: Math.min(Math.max(incarnation, this.#self.incarnation) + 1, MAX_INCARNATION)
+    })
   }
 
   /** Replaces what this node says of itself, here and everywhere. */
@@ -277,7 +323,8 @@ export class Membership {
     const id = ids[Math.floor(this.#init.random() * ids.length)]
     const { sponsor } = this.#verdicts
     // a newcomer learns most from its sponsor, but many newcomers may have the same one
-    const isForSponsor = sponsor !== undefined && ids.includes(sponsor) && (this.#isBehindSponsor || this.#init.random() < 0.5)
+    const isForSponsor =
+      sponsor !== undefined && ids.includes(sponsor) && (this.#isBehindSponsor || this.#init.random() < 0.5)
     if (id !== undefined) this.connected(isForSponsor ? sponsor : id)
     // a connection may be lost without a word
     for (const { id } of this.#table.present()) if (id !== this.#self.id) this.#connector.reach(id)
@@ -315,15 +362,26 @@ export class Membership {
     })
   }
 
-  /** Whether some member may lack this node's current record. A member that has swapped tables with this node knows it; one that only just heard of it has not swapped yet. */
+  /**
+   * Whether some member may lack this node's current record. A member that has swapped tables with this node knows it;
+   * one that only just heard of it has not swapped yet.
+   */
   #mayBeUnknown (): boolean {
     const wasNews = this.#isNews
     this.#isNews = false
-    return wasNews || this.#table.present().some(({ id }) => id !== this.#self.id && !(this.#table.hasMet(id) && this.#init.transport.isConnected(id)))
+    return (
+      wasNews ||
+      this.#table
+        .present()
+        .some(({ id }) => id !== this.#self.id && !(this.#table.hasMet(id) && this.#init.transport.isConnected(id)))
+    )
   }
 
   #connected (): string[] {
-    return this.#table.present().map(({ id }) => id).filter(id => id !== this.#self.id && this.#init.transport.isConnected(id))
+    return this.#table
+      .present()
+      .map(({ id }) => id)
+      .filter(id => id !== this.#self.id && this.#init.transport.isConnected(id))
   }
 }
 

@@ -1,5 +1,6 @@
-// Who reaches whom. A firewall, or two networks, may keep two members apart that are both well, and a refused connection looks the same as a dead process:
-// only the other members can tell one from the other, and relay around the obstacle.
+// Who reaches whom. A firewall, or two networks, may keep two members apart that are both well, and a refused
+// connection looks the same as a dead process: only the other members can tell one from the other, and relay around the
+// obstacle.
 
 import { within } from '../../util/clock.js'
 import { LeakyCount, putLast } from '../../util/limits.js'
@@ -9,13 +10,17 @@ import type { Hearsay, MembershipTransport } from './surroundings.js'
 
 /** How many members are asked first whether they hear another one. The rest are asked only if none of these does. */
 const FIRST_ASKED = 3
-/** If up to this many of the asked members refuse too, this node asks the others about them. If more refuse, they are taken to have died together on their machine. */
+/**
+ * If up to this many of the asked members refuse too, this node asks the others about them. If more refuse, they are
+ * taken to have died together on their machine.
+ */
 const MAX_REFUSED = 3
 /** Milliseconds that a member has to say whether it hears another one. */
 const PATIENCE = 600
 /**
- * How often this node asks the others about one member: in a burst, and per second after that. In between, their last answer stands. Each removal dials a member that refuses
- * anew, and the others would refuse this node for its many questions.
+ * How often this node asks the others about one member: in a burst, and per second after that. In between, their last
+ * answer stands. Each removal dials a member that refuses anew, and the others would refuse this node for its many
+ * questions.
  */
 const SEARCHES = { burst: 50, perSecond: 5 }
 
@@ -35,7 +40,10 @@ export class Reach {
   readonly #init: ReachInit
   /** For each member that has no connection to this node, a member that is connected to both. At most MAX_MEMBERS. */
   readonly #ways = new Map<string, string>()
-  /** For each member that the others were asked about: how often lately, and their answer if the last search found no way. At most MAX_MEMBERS. */
+  /**
+   * For each member that the others were asked about: how often lately, and their answer if the last search found no
+   * way. At most MAX_MEMBERS.
+   */
   readonly #searches = new Map<string, { readonly count: LeakyCount, last: Hearsay | undefined }>()
 
   constructor (init: ReachInit) {
@@ -64,7 +72,10 @@ export class Reach {
     this.#searches.clear()
   }
 
-  /** Asks the others about a member that this node could not connect to, refused or not. @returns whether they hear it */
+  /**
+   * Asks the others about a member that this node could not connect to, refused or not.
+   * @returns whether they hear it
+   */
   async unreached (id: string): Promise<Hearsay> {
     const hearers = this.hearers(id)
     const first = await hearers.next()
@@ -97,7 +108,11 @@ export class Reach {
   async * #search (id: string): AsyncGenerator<string, Hearsay> {
     const { others, random, transport } = this.#init
     const known = this.#ways.get(id)
-    const members = others().filter(other => other !== id && other !== known).map(other => ({ other, place: random() })).sort((a, b) => a.place - b.place).map(({ other }) => other)
+    const members = others()
+      .filter(other => other !== id && other !== known)
+      .map(other => ({ other, place: random() }))
+      .sort((a, b) => a.place - b.place)
+      .map(({ other }) => other)
     if (known !== undefined && others().includes(known)) members.unshift(known)
     const isFirst = known === undefined ? FIRST_ASKED : 1
     let hearsay: Hearsay = this.knowsOnlyByNews(id) ? 'unknown' : 'silent'
@@ -117,7 +132,8 @@ export class Reach {
   }
 
   /**
-   * Whether this node has met no member yet, and so has nobody to ask. 1. A newcomer connects to A; 2. A passes on news of B before its own table arrives; 3. a firewall refuses between the newcomer and B;
+   * Whether this node has met no member yet, and so has nobody to ask. 1. A newcomer connects to A; 2. A passes on news
+   * of B before its own table arrives; 3. a firewall refuses between the newcomer and B;
    * 4. the newcomer would take B for dead, and finish a removal of B's key alone.
    */
   knowsOnlyByNews (id: string): boolean {
@@ -126,8 +142,9 @@ export class Reach {
   }
 
   /**
-   * Whether one of the members that refuse this node may be well, and hear the member that the others do not. 1. Firewalls refuse between A and C, A and D, and B and D; 2. A asks
-   * about D: B is refused, too, and C, which hears D, refuses A; 3. B hears C.
+   * Whether one of the members that refuse this node may be well, and hear the member that the others do not. 1.
+   * Firewalls refuse between A and C, A and D, and B and D; 2. A asks about D: B is refused, too, and C, which hears D,
+   * refuses A; 3. B hears C.
    */
   async mayBeThere (refused: readonly string[], answered: readonly string[]): Promise<boolean> {
     if (refused.length > MAX_REFUSED) return false
@@ -136,7 +153,10 @@ export class Reach {
     return said.some(heard => heard !== 'gone')
   }
 
-  /** Asks `via` whether it hears `id`. 'refused' = the host of `via` refuses, so this node does not wait for it: two processes may die together. */
+  /**
+   * Asks `via` whether it hears `id`. 'refused' = the host of `via` refuses, so this node does not wait for it: two
+   * processes may die together.
+   */
   async #ask (via: string, id: string): Promise<Hearsay | 'refused'> {
     const { transport, clock } = this.#init
     const isThere = async (): Promise<'refused' | 'unknown' | undefined> => {
@@ -149,7 +169,8 @@ export class Reach {
     const heard = await transport.pingBy(via, id, PATIENCE)
     if (heard === 'answers') return 'heard'
     if (heard === 'gone') return 'silent'
-    // 1. a firewall refuses between this node and the member; 2. what `via` sends it is lost; 3. it is well, and hears of no removal
+    // 1. a firewall refuses between this node and the member; 2. what `via` sends it is lost; 3. it is well, and hears
+    //    of no removal
     if (heard === 'silent') return 'unknown'
     // `via` may just have died as well
     return await isThere() ?? 'unknown'

@@ -3,16 +3,24 @@
 import type { MemberRecord } from './member-record.js'
 import type { Clock, Timer } from '../../util/clock.js'
 
-/** What the others say of a member: 'heard' = one of them hears it; 'silent' = its host refuses all of them; 'unknown' = some of them cannot say. */
+/**
+ * What the others say of a member: 'heard' = one of them hears it; 'silent' = its host refuses all of them; 'unknown' =
+ * some of them cannot say.
+ */
 export type Hearsay = 'heard' | 'silent' | 'unknown'
 
 /** The network, as the rules see it. Members are named by peer id. */
 export interface MembershipTransport {
   /** Tells all members, best effort. */
   publish (news: MemberRecord): void
-  /** Swaps whole tables with a member, and hands what comes back to Membership.learn. Rejects when that fails, and logs why. */
+  /**
+   * Swaps whole tables with a member, and hands what comes back to Membership.learn. Rejects when that fails, and logs
+   * why.
+   */
   exchange (id: string): Promise<void>
-  /** Connects, unless connected; 'refused' = its host answers that nothing listens there, or that it is somebody else. */
+  /**
+   * Connects, unless connected; 'refused' = its host answers that nothing listens there, or that it is somebody else.
+   */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean
   /** This process has more connections to make than it has time for. Absent = never. */
@@ -21,7 +29,10 @@ export interface MembershipTransport {
   unreached (id: string): Promise<Hearsay>
   /** Whether a member answers within `timeout` milliseconds. Never rejects. */
   ping (id: string, timeout: number): Promise<boolean>
-  /** Has the member `via` ping another one within `timeout` milliseconds. 'gone' = the pinged member's host refuses; 'unheard' = `via` itself did not answer. Never rejects. */
+  /**
+   * Has the member `via` ping another one within `timeout` milliseconds. 'gone' = the pinged member's host refuses;
+   * 'unheard' = `via` itself did not answer. Never rejects.
+   */
   pingBy (via: string, id: string, timeout: number): Promise<'answers' | 'silent' | 'gone' | 'unheard'>
 }
 

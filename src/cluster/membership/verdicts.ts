@@ -1,5 +1,5 @@
-// What this node believes about each other member, and what changes its mind: the member's own word, the word of others, any of which may be
-// mistaken, and the member's silence.
+// What this node believes about each other member, and what changes its mind: the member's own word, the word of
+// others, any of which may be mistaken, and the member's silence.
 
 import { areClientOnly, describedBy, isPresent, supersedes } from './member-record.js'
 import type { Clock } from '../../util/clock.js'
@@ -12,7 +12,10 @@ import type { Timing } from '../../api/types/groupcache.js'
 export interface MemberChange {
   kind: 'join' | 'leave' | 'fail' | 'update'
   member: MemberRecord
-  /** Set only with 'fail': the member's host refuses connections, and no other member hears it. Otherwise it may only be silent. */
+  /**
+   * Set only with 'fail': the member's host refuses connections, and no other member hears it. Otherwise it may only be
+   * silent.
+   */
   hasEnded?: true
 }
 
@@ -29,8 +32,9 @@ export interface VerdictsInit {
 }
 
 /**
- * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. It takes the sponsor's tables on trust for
- * this many milliseconds. Otherwise a newcomer would own far too many keys until it had met all the others; and nodes that start together have to meet only their seed.
+ * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. It takes the
+ * sponsor's tables on trust for this many milliseconds. Otherwise a newcomer would own far too many keys until it had
+ * met all the others; and nodes that start together have to meet only their seed.
  */
 export const SPONSORED_FOR = 30_000
 /** The most members that get their last probe in one period. */
@@ -72,8 +76,14 @@ export class Verdicts {
 
   #take (record: MemberRecord, { isOwnWord = false, hasEnded = false } = {}): boolean {
     const { table, clock, detector, notices, strangers, onChange } = this.#init
-    // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one wakes an hour later; 3. its table names the other one as alive
-    if (isOwnWord && isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
+    // this node knows nobody yet, or any more. 1. A store gives up two serverless functions, which are frozen; 2. one
+    // wakes an hour later; 3. its table names the other one as alive
+    if (
+      isOwnWord &&
+      isPresent(record) &&
+      table.presentCount <= 1 &&
+      (record.weight > 0 || this.#sponsor === undefined)
+    ) { this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR } }
     // the last table of a store that leaves still names its clients
     if (areClientOnly(record) && isPresent(record) && areClientOnly(...table.present())) return false
     const known = table.get(record.id)
@@ -113,7 +123,10 @@ export class Verdicts {
     }
   }
 
-  /** Fills in a member's optional fields. 1. A peer tells of the member, and leaves them out; 2. the member sends them itself, at the same incarnation. */
+  /**
+   * Fills in a member's optional fields. 1. A peer tells of the member, and leaves them out; 2. the member sends them
+   * itself, at the same incarnation.
+   */
   #complete (known: MemberRecord, record: MemberRecord): void {
     const { table, onChange } = this.#init
     const complete = describedBy(record, known)
@@ -128,7 +141,8 @@ export class Verdicts {
     const known = table.get(told.id)
     const record = fromTable(told, known)
     if (known !== undefined && !supersedes(record, known)) {
-      // 1. two members give each other up before they have met; 2. both are well. Neither redials the other, nor hears that it is held dead
+      // 1. two members give each other up before they have met; 2. both are well. Neither redials the other, nor hears
+      //    that it is held dead
       if (known.state === 'dead' && isPresent(record) && !table.hasMet(record.id)) strangers.introduce(record)
       return false
     }
@@ -141,17 +155,24 @@ export class Verdicts {
     }
     const isNew = this.#take(record)
     // a peer that passes a suspicion on is no further accuser
-    if (record.state === 'suspect' && table.get(record.id) === record) this.#suspicions.begin(record.id, detector.awake.now())
+    if (record.state === 'suspect' && table.get(record.id) === record) {
+      this.#suspicions.begin(record.id, detector.awake.now())
+    }
     return isNew
   }
 
-  /** Takes in news that accuses another member. An accusation of an unknown member, or by a peer that is no member, is ignored. */
+  /**
+   * Takes in news that accuses another member. An accusation of an unknown member, or by a peer that is no member, is
+   * ignored.
+   */
   hearAccusation (accuser: string, told: MemberRecord): void {
     const { table, detector, notices, strangers } = this.#init
     const known = table.get(told.id)
     const news = describedBy(known, told)
     if (known === undefined || !this.#isMember(accuser)) return
-    if (news.state === 'dead' && known.state === 'dead' && news.incarnation >= known.incarnation) notices.withdraw(news.id)
+    if (news.state === 'dead' && known.state === 'dead' && news.incarnation >= known.incarnation) {
+      notices.withdraw(news.id)
+    }
     if (news.state === 'dead' && isPresent(known)) {
       // the accuser may be wrong, even about a suspected member, and a probe costs little
       if (!supersedes(news, known)) return
@@ -165,7 +186,9 @@ export class Verdicts {
       return
     }
     this.#take(news)
-    if (news.state === 'suspect' && table.get(news.id)?.state === 'suspect') this.#suspicions.accuse(news.id, accuser, detector.awake.now())
+    if (news.state === 'suspect' && table.get(news.id)?.state === 'suspect') {
+      this.#suspicions.accuse(news.id, accuser, detector.awake.now())
+    }
   }
 
   /** A member has answered. @returns whether others doubt it all the same, so that it had better contradict them */
@@ -207,7 +230,10 @@ export class Verdicts {
     notices.post(news, table.presentCount)
   }
 
-  /** Once a period: probes suspected members whose time to contradict is up one last time. Those that do not answer are given up. */
+  /**
+   * Once a period: probes suspected members whose time to contradict is up one last time. Those that do not answer are
+   * given up.
+   */
   tryTheSilent (): void {
     const { table, detector } = this.#init
     for (const id of this.#suspicions.due(detector.awake.now(), table.presentCount).slice(0, MAX_TRIALS)) {
@@ -216,7 +242,10 @@ export class Verdicts {
     }
   }
 
-  /** Whether a peer's word about another is enough: the sponsor's always is, and anybody's about a present member. Otherwise a member has to speak for itself. */
+  /**
+   * Whether a peer's word about another is enough: the sponsor's always is, and anybody's about a present member.
+   * Otherwise a member has to speak for itself.
+   */
   #isTrusted (by: string, known: MemberRecord | undefined): boolean {
     return by === this.sponsor || (known !== undefined && isPresent(known))
   }
@@ -234,8 +263,9 @@ export class Verdicts {
 }
 
 /**
- * Interprets a record from a peer's table. If it calls a member dead that is present here, that counts as a suspicion: the peer may just have
- * lost sight of the member, and a live member will say so. A member's groups are taken from its own word alone.
+ * Interprets a record from a peer's table. If it calls a member dead that is present here, that counts as a suspicion:
+ * the peer may just have lost sight of the member, and a live member will say so. A member's groups are taken from its
+ * own word alone.
  */
 function fromTable (told: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const record = describedBy({ ...known, lease: told.lease }, told)
@@ -246,7 +276,10 @@ function fromTable (told: MemberRecord, known: MemberRecord | undefined): Member
 const CONFIRMATIONS = 3
 
 interface Suspicion {
-  /** When the suspicion began, or the member last answered. Awake time: a node that was asleep has heard no word of defence. */
+  /**
+   * When the suspicion began, or the member last answered. Awake time: a node that was asleep has heard no word of
+   * defence.
+   */
   since: number
   accusers: Set<string>
 }
@@ -280,7 +313,10 @@ export class Suspicions {
     return true
   }
 
-  /** The member has answered this node, and gets all its time to contradict once more. @returns whether it is suspected */
+  /**
+   * The member has answered this node, and gets all its time to contradict once more.
+   * @returns whether it is suspected
+   */
   heard (id: string, now: number): boolean {
     const suspicion = this.#running.get(id)
     if (suspicion === undefined) return false
@@ -301,7 +337,9 @@ export class Suspicions {
   /** Suspected members whose time is up. @param size - number of members, this one included */
   due (now: number, size: number): string[] {
     if (this.#running.size === 0) return []
-    return [...this.#running].filter(([, { since, accusers }]) => now - since >= this.#patience(Math.max(0, accusers.size - 1), size)).map(([id]) => id)
+    return [...this.#running]
+      .filter(([, { since, accusers }]) => now - since >= this.#patience(Math.max(0, accusers.size - 1), size))
+      .map(([id]) => id)
   }
 
   #patience (confirmations: number, size: number): number {
@@ -322,7 +360,10 @@ export function suspicionTime (confirmations: number, expected: number, min: num
   return Math.max(min, max - (max - min) * (Math.log(confirmations + 1) / Math.log(expected + 1)))
 }
 
-/** In a large cluster news takes longer to reach all members, and so does the answer of the accused: log₁₀(n ⁄ 10), at least 1. */
+/**
+ * In a large cluster news takes longer to reach all members, and so does the answer of the accused: log₁₀(n ⁄ 10), at
+ * least 1.
+ */
 function scale (size: number): number {
   return Math.max(1, Math.log10(size / 10))
 }

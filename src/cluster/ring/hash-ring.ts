@@ -1,5 +1,6 @@
-// Finds the owner of a key and its successors. It serves as the ring of consistent hashing, but works by rendezvous hashing over slots: the owner of
-// a slot is the member that it is nearest to. Hashes and distances are part of the protocol.
+// Finds the owner of a key and its successors. It serves as the ring of consistent hashing, but works by rendezvous
+// hashing over slots: the owner of a slot is the member that it is nearest to. Hashes and distances are part of the
+// protocol.
 
 export interface RingPeer {
   /** Tells members apart; breaks ties. */
@@ -50,7 +51,10 @@ export class HashRing {
     return this.#peers.size
   }
 
-  /** A fingerprint: rings with the same mark have the same owners, but for a chance of 2⁻⁵³. It is a sum over the peers, so their order does not matter. */
+  /**
+   * A fingerprint: rings with the same mark have the same owners, but for a chance of 2⁻⁵³. It is a sum over the peers,
+   * so their order does not matter.
+   */
   get mark (): number {
     let [high, low] = [0, 0]
     for (const { peer: { id, name, weight } } of this.#peers.values()) {
@@ -83,10 +87,17 @@ export class HashRing {
     return lost.length === 1 && [...this.#peers.values()].every(isSame) ? lost[0] : undefined
   }
 
-  /** Whether a peer has the keys that it had on `before`, because nothing has changed but that places of other peers have passed to new processes. */
+  /**
+   * Whether a peer has the keys that it had on `before`, because nothing has changed but that places of other peers
+   * have passed to new processes.
+   */
   keepsKeys (id: string, before: HashRing): boolean {
     const weights = new Map(before.peers.map(({ name, weight }) => [name, weight]))
-    return this.size === before.size && this.get(id)?.name === before.get(id)?.name && this.peers.every(({ name, weight }) => weights.get(name) === weight)
+    return (
+      this.size === before.size &&
+      this.get(id)?.name === before.get(id)?.name &&
+      this.peers.every(({ name, weight }) => weights.get(name) === weight)
+    )
   }
 
   /** A snapshot for a few later look-ups. Use {@link owners} on it, which allocates no table. */
@@ -99,9 +110,21 @@ export class HashRing {
   /** @returns whether the ring has changed */
   addPeer ({ id, name, weight, zone, machine }: RingPeer): boolean {
     const known = this.get(id)
-    if (known !== undefined && known.name === name && known.weight === weight && known.zone === zone && known.machine === machine) return false
+    if (
+      known !== undefined &&
+      known.name === name &&
+      known.weight === weight &&
+      known.zone === zone &&
+      known.machine === machine
+    ) { return false }
     this.removePeer(id)
-    this.#settle({ id: interned(id), name, weight, ...zone === undefined ? {} : { zone }, ...machine === undefined ? {} : { machine } })
+    this.#settle({
+      id: interned(id),
+      name,
+      weight,
+      ...(zone === undefined ? {} : { zone }),
+      ...(machine === undefined ? {} : { machine })
+    })
     return true
   }
 
@@ -128,16 +151,21 @@ export class HashRing {
     const seen = cell >>> 16
     const found = this.#places[cell & MAX_PLACES]
     if (seen === count && found !== undefined) return found.id
-    const nearest = seen === 0 || found === undefined ? this.#nearest(slot) : this.#nearest(slot, seen, cell & MAX_PLACES)
+    const nearest =
+      seen === 0 || found === undefined ? this.#nearest(slot) : this.#nearest(slot, seen, cell & MAX_PLACES)
     cells[slot] = count << 16 | nearest
     return this.#places[nearest]?.id
   }
 
-  /** The `count` nearest peers: the owner, its successor, and so on. Each is the owner when those before it have gone. */
+  /**
+   * The `count` nearest peers: the owner, its successor, and so on. Each is the owner when those before it have gone.
+   */
   owners (hash: number, count: number): string[] {
     const slot = slotOf(hash)
     const found: number[] = []
-    while (found.length < Math.min(count, this.size)) found.push(this.#nearest(slot, 0, NOBODY, place => found.includes(place)))
+    while (found.length < Math.min(count, this.size)) {
+      found.push(this.#nearest(slot, 0, NOBODY, place => found.includes(place)))
+    }
     return found.map(place => (this.#places[place] as RingPeer).id)
   }
 
@@ -183,7 +211,10 @@ export class HashRing {
     return best
   }
 
-  /** As `#nearest`, where ranks alone decide. It takes the minimum by arithmetic, because the processor would guess a branch wrong for most keys. */
+  /**
+   * As `#nearest`, where ranks alone decide. It takes the minimum by arithmetic, because the processor would guess a
+   * branch wrong for most keys.
+   */
   #nearestOfEqual (slot: number): number {
     const offsets = this.#offsets
     const factors = this.#factors
@@ -212,7 +243,8 @@ export class HashRing {
     this.#offsets.push(offset)
     this.#factors.push(factor)
     this.#stretches.push(1 / peer.weight)
-    this.#areFewAndEqual = this.#places.length <= FEW_PEERS && this.#stretches.every(stretch => stretch === 1 / peer.weight)
+    this.#areFewAndEqual =
+      this.#places.length <= FEW_PEERS && this.#stretches.every(stretch => stretch === 1 / peer.weight)
   }
 
   /** Frees the places of removed peers, and discards the table of earlier results. */
@@ -227,14 +259,18 @@ export class HashRing {
   }
 }
 
-/** V8 keeps one copy of each property name, and compares such strings by their address. Each key of a batch compares the ids of members. */
+/**
+ * V8 keeps one copy of each property name, and compares such strings by their address. Each key of a batch compares the
+ * ids of members.
+ */
 export function interned (id: string): string {
   return Object.keys({ [id]: true })[0] as string
 }
 
 /**
- * The parameters of a member's own permutation of the slots. Random ranks would do, but then some members have more low ranks than others; in a permutation each member
- * has every rank once, which takes away half the variance of the shares.
+ * The parameters of a member's own permutation of the slots. Random ranks would do, but then some members have more low
+ * ranks than others; in a permutation each member has every rank once, which takes away half the variance of the
+ * shares.
  */
 export interface Bearing {
   /** Below `SLOTS`. */
@@ -263,7 +299,8 @@ export function rankOf (slot: number, offset: number, factor: number): number {
  * How far a member of weight 1 is from a slot of this rank: −S · ln(1 − (rank + ½) ⁄ S), at least `rank`. Divided
  * by their weights, such distances give each member the part of the slots that its weight is of all weights.
  *
- * Avoids Math.log, whose last digit may differ between engines: additions, multiplications and divisions give the same result everywhere.
+ * Avoids Math.log, whose last digit may differ between engines: additions, multiplications and divisions give the same
+ * result everywhere.
  */
 export function distanceOf (rank: number): number {
   const left = 2 * (SLOTS - rank) - 1
@@ -272,7 +309,11 @@ export function distanceOf (rank: number): number {
   const power = 1 << exponent
   const z = (left - power) / (left + power)
   const square = z * z
-  const series = z * (1 + square * (1 / 3 + square * (1 / 5 + square * (1 / 7 + square * (1 / 9 + square * (1 / 11 + square * (1 / 13)))))))
+  const series =
+    z *
+    (1 +
+      square *
+        (1 / 3 + square * (1 / 5 + square * (1 / 7 + square * (1 / 9 + square * (1 / 11 + square * (1 / 13)))))))
   return SLOTS * ((SLOT_BITS + 1 - exponent) * 0.6931471805599453 - 2 * series)
 }
 

@@ -1,11 +1,13 @@
-// Says which members should have the value of a key. transfer/replicator.ts sends the value to them, and members that need a second copy look for it there.
+// Says which members should have the value of a key. transfer/replicator.ts sends the value to them, and members that
+// need a second copy look for it there.
 
 import { hash32 } from './hash-ring.js'
 import type { HashRing, RingPeer } from './hash-ring.js'
 
 /**
- * The owner comes first. With two copies the next in line in another zone follows, else the next one on another machine, else the next one: a machine that dies
- * takes all its members with it. All members get the same result, since each announces where it runs.
+ * The owner comes first. With two copies the next in line in another zone follows, else the next one on another
+ * machine, else the next one: a machine that dies takes all its members with it. All members get the same result, since
+ * each announces where it runs.
  *
  * While the machine of the owner or of its successor is not known, the successor has the copy.
  *
@@ -21,10 +23,14 @@ export function placement (ring: HashRing, key: string, copies: 1 | 2, joined = 
   const next = ring.get(successor)
   if (here?.machine === undefined || next?.machine === undefined || isFarAway(next, here)) return [owner, successor]
   const before = line.slice(0, joined)
-  const nearest = (fits: (peer: RingPeer, here: RingPeer) => boolean): string | undefined => ring.nearest(hash, peer => fits(peer, here) && !before.includes(peer.id))
+  const nearest = (fits: (peer: RingPeer, here: RingPeer) => boolean): string | undefined =>
+    ring.nearest(hash, peer => fits(peer, here) && !before.includes(peer.id))
   const byZone = (fits: typeof isFarAway): string | undefined => here.zone === undefined ? undefined : nearest(fits)
   // people try zones out on one machine. Where there is another machine, that is safer
-  const elsewhere = byZone(isFarAway) ?? (isOnOtherMachine(next, here) ? successor : nearest(isOnOtherMachine)) ?? byZone(isInOtherZone)
+  const elsewhere =
+    byZone(isFarAway) ??
+    (isOnOtherMachine(next, here) ? successor : nearest(isOnOtherMachine)) ??
+    byZone(isInOtherZone)
   return [owner, elsewhere ?? successor]
 }
 

@@ -6,7 +6,12 @@ import type { Parsed, Shell, Flag } from './command.js'
 import type { Status } from '../http-server/board.js'
 
 export const CLIENT_FLAGS: Readonly<Record<string, Flag>> = {
-  url: { type: 'string', short: 'u', value: 'URL', help: 'the member\'s side door; GROUPCACHE_URL; default http://127.0.0.1:4580' },
+  url: {
+    type: 'string',
+    short: 'u',
+    value: 'URL',
+    help: "the member's side door; GROUPCACHE_URL; default http://127.0.0.1:4580"
+  },
   'token-file': { type: 'string', value: 'FILE', help: 'holds its token; or GROUPCACHE_TOKEN' },
   json: { type: 'boolean', help: 'print JSON' }
 }
@@ -23,7 +28,10 @@ const DEFAULT_URL = 'http://127.0.0.1:4580'
 /** Milliseconds. A removal may wait for members that do not answer. */
 const READ_TIMEOUT = 10_000
 const CHANGE_TIMEOUT = 60_000
-/** What fetch refuses in a header, with an error that may show the header. Other wrong tokens are sent: a side door without a token ignores them. */
+/**
+ * What fetch refuses in a header, with an error that may show the header. Other wrong tokens are sent: a side door
+ * without a token ignores them.
+ */
 const NOT_IN_HEADERS = /[^\t -~\x80-\xff]/
 
 class Client {
@@ -33,10 +41,20 @@ class Client {
 
   constructor ({ flags }: Parsed, { env, signal }: Shell, token: string | undefined) {
     const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
-    if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url.replace(/^(\w+:\/\/)?.*@/s, '$1…@'))}`)
+    if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) {
+      throw new CliError(
+        `--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(url.replace(/^(\w+:\/\/)?.*@/s, '$1…@'))}`
+      )
+    }
     const { username, password } = new URL(url)
-    if (username + password !== '') throw new CliError('--url: expected a URL without a user or password, got one with them: give a token with --token-file or GROUPCACHE_TOKEN')
-    if (token !== undefined && NOT_IN_HEADERS.test(token)) throw new CliError(`token: ${faultOfToken(token) as string}`)
+    if (username + password !== '') {
+      throw new CliError(
+        '--url: expected a URL without a user or password, got one with them: give a token with --token-file or GROUPCACHE_TOKEN'
+      )
+    }
+    if (token !== undefined && NOT_IN_HEADERS.test(token)) {
+      throw new CliError(`token: ${faultOfToken(token) as string}`)
+    }
     this.url = url.replace(/\/+$/, '')
     this.#token = token
     this.#signal = signal
@@ -46,7 +64,9 @@ class Client {
   async get<T> (path: string): Promise<T> {
     const response = await this.#request('GET', path, READ_TIMEOUT)
     const body: unknown = await response.json().catch(() => undefined)
-    if (body === null || typeof body !== 'object') throw new CliError(`${this.url} is not the side door of a groupcache member: it answered no JSON`)
+    if (body === null || typeof body !== 'object') {
+      throw new CliError(`${this.url} is not the side door of a groupcache member: it answered no JSON`)
+    }
     return body as T
   }
 
@@ -55,7 +75,11 @@ class Client {
     await this.#request('DELETE', path, CHANGE_TIMEOUT)
   }
 
-  /** Yields the name and data of each server-sent event, until the member goes or the command is told to end. @param timeout - for the whole stream @throws CliError */
+  /**
+   * Yields the name and data of each server-sent event, until the member goes or the command is told to end.
+   * @param timeout - for the whole stream
+   * @throws CliError
+   */
   async * events (path: string, timeout = Infinity): AsyncGenerator<[string, unknown]> {
     const signal = this.#signalFor(timeout)
     const { body } = await this.#request('GET', path, timeout, signal)
@@ -85,7 +109,12 @@ class Client {
   async #request (method: string, path: string, timeout: number, signal = this.#signalFor(timeout)): Promise<Response> {
     let response
     try {
-      response = await fetch(this.url + path, { method, signal, redirect: 'manual', headers: this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` } })
+      response = await fetch(this.url + path, {
+        method,
+        signal,
+        redirect: 'manual',
+        headers: this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }
+      })
     } catch (err) {
       this.#signal.throwIfAborted()
       throw new CliError(`${this.url} cannot be reached: ${reasonOf(err, timeout)}`)
@@ -96,8 +125,12 @@ class Client {
 
   async #refusal (response: Response): Promise<CliError> {
     const { status } = response
-    const error = ((await response.json().catch(() => undefined)) as { error?: { name?: unknown, message?: unknown } } | undefined)?.error
-    if (typeof error?.name !== 'string' || typeof error.message !== 'string') return new CliError(`${this.url} is not the side door of a groupcache member: it answered ${status}`)
+    const error = (
+      (await response.json().catch(() => undefined)) as { error?: { name?: unknown; message?: unknown } } | undefined
+    )?.error
+    if (typeof error?.name !== 'string' || typeof error.message !== 'string') {
+      return new CliError(`${this.url} is not the side door of a groupcache member: it answered ${status}`)
+    }
     if (status === 401) {
       const fault = faultOfToken(this.#token ?? '')
       return new CliError(`${this.url} does not let us in: ${error.message}${fault === undefined ? '' : `: ${fault}`}`)

@@ -1,4 +1,5 @@
-// What the commands of the command line share: their flags and help, how they fail, and how they read files and secrets.
+// What the commands of the command line share: their flags and help, how they fail, and how they read files and
+// secrets.
 
 import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
@@ -29,7 +30,10 @@ export interface Shell {
   readonly isTerminal: boolean
   /** Returns the terminal's current number of rows. */
   readonly rows?: () => number
-  /** Calls `listener` for each key that is pressed. Absent if there is no keyboard. @returns a function that stops listening */
+  /**
+   * Calls `listener` for each key that is pressed. Absent if there is no keyboard.
+   * @returns a function that stops listening
+   */
   readonly onKey?: ((listener: (key: string) => void) => () => void) | undefined
   readonly print: (text: string) => void
   /** Aborts when the command is told to end. */
@@ -60,15 +64,33 @@ export class CliError extends Error {
 }
 
 export function optionsOf (flags: Command['flags']): ParseArgsOptionsConfig {
-  const options = Object.entries(flags).map(([name, { type, short, multiple }]) => [name, { type, multiple: multiple === true, ...(short === undefined ? {} : { short }) }])
+  const options = Object.entries(flags).map(([name, { type, short, multiple }]) => [
+    name,
+    { type, multiple: multiple === true, ...(short === undefined ? {} : { short }) }
+  ])
   return { ...Object.fromEntries(options) as ParseArgsOptionsConfig, help: { type: 'boolean', short: 'h' } }
 }
 
 export function helpOf ({ name, args, summary, details, flags }: Command): string {
-  const lines = Object.entries(flags).map(([flag, { short, value, help, multiple }]) => [`  ${short === undefined ? '    ' : `-${short}, `}--${flag}${value === undefined ? '' : ` ${value}`}`, `${help}${multiple === true ? ' (may be repeated)' : ''}`] as const)
+  const lines = Object.entries(flags).map(
+    ([flag, { short, value, help, multiple }]) =>
+      [
+        `  ${short === undefined ? '    ' : `-${short}, `}--${flag}${value === undefined ? '' : ` ${value}`}`,
+        `${help}${multiple === true ? ' (may be repeated)' : ''}`
+      ] as const
+  )
   const width = Math.max(0, ...lines.map(([flag]) => flag.length)) + 2
   const usage = `groupcache ${[name, ...args.map(arg => `<${arg}>`)].join(' ')} [options]`
-  return [usage, '', summary, ...(details === undefined ? [] : ['', details]), '', 'Options:', ...lines.map(([flag, help]) => flag.padEnd(width) + help), '  -h, --help'.padEnd(width) + 'this text'].join('\n')
+  return [
+    usage,
+    '',
+    summary,
+    ...(details === undefined ? [] : ['', details]),
+    '',
+    'Options:',
+    ...lines.map(([flag, help]) => flag.padEnd(width) + help),
+    '  -h, --help'.padEnd(width) + 'this text'
+  ].join('\n')
 }
 
 /**
@@ -81,19 +103,28 @@ const ASSIGNMENT = /^(?:export\s+)?(?:(?:[A-Z_]+|[a-z_]+|[A-Z\d]+_[A-Z\d_]+) *=(
 export async function readText (file: string, what: string): Promise<string> {
   const bytes = await read(file, what)
   const text = decoded(bytes)
-  if (text === undefined) throw new CliError(`--${what}: ${file} is not UTF-8: save it as UTF-8, because older encodings read letters such as é in different ways`)
+  if (text === undefined) {
+    throw new CliError(
+      `--${what}: ${file} is not UTF-8: save it as UTF-8, because older encodings read letters such as é in different ways`
+    )
+  }
   return text
 }
 
 /**
- * Reads the cluster's secret or a side door's token. Takes it from the environment or a file, never from the command line, which other users of a
- * machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the file of `GROUPCACHE_TOKEN_FILE`, else the file that a
- * configuration names.
+ * Reads the cluster's secret or a side door's token. Takes it from the environment or a file, never from the command
+ * line, which other users of a machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the file of
+ * `GROUPCACHE_TOKEN_FILE`, else the file that a configuration names.
  *
  * @returns for a file: its secret; then, if it differs, the whole text, which earlier releases take for the secret
  * @throws CliError
  */
-export async function secretsIn (name: 'token' | 'secret', { flags }: Parsed, { env }: Shell, configured?: string): Promise<string[]> {
+export async function secretsIn (
+  name: 'token' | 'secret',
+  { flags }: Parsed,
+  { env }: Shell,
+  configured?: string
+): Promise<string[]> {
   const variable = `GROUPCACHE_${name.toUpperCase()}`
   const flag = flags[`${name}-file`]
   const value = env[variable]
@@ -146,18 +177,32 @@ async function read (file: string, what: string): Promise<Buffer> {
 /** The text of a file in UTF-8 or UTF-16; undefined for any other encoding. */
 function decoded (bytes: Buffer): string | undefined {
   const [first, second] = bytes
-  const isUtf16 = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff) || (bytes.length % 2 === 0 && (first === 0) !== (second === 0))
+  const isUtf16 =
+    (first === 0xff && second === 0xfe) ||
+    (first === 0xfe && second === 0xff) ||
+    (bytes.length % 2 === 0 && (first === 0) !== (second === 0))
   if (isUtf16) return new TextDecoder(first === 0xfe || first === 0 ? 'utf-16be' : 'utf-16le').decode(bytes)
   return isUtf8(bytes) ? new TextDecoder().decode(bytes) : undefined
 }
 
-/** The characters of Windows-1252 from 0x80 to 0x9f. The TextDecoder of Node.js 20 gives control characters there, and members that share a secret may run on different versions. */
+/**
+ * The characters of Windows-1252 from 0x80 to 0x9f. The TextDecoder of Node.js 20 gives control characters there, and
+ * members that share a secret may run on different versions.
+ */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
 
-/** Decodes Windows-1252, which older Windows programs write; undefined if control characters show that the bytes are not text. */
+/**
+ * Decodes Windows-1252, which older Windows programs write; undefined if control characters show that the bytes are not
+ * text.
+ */
 function westernText (bytes: Buffer, file: string): string | undefined {
-  const text = bytes.toString('latin1').replace(/[\u0080-\u009f]/g, letter => WINDOWS_1252[letter.charCodeAt(0) - 0x80] as string)
+  const text = bytes
+    .toString('latin1')
+    .replace(/[\u0080-\u009f]/g, letter => WINDOWS_1252[letter.charCodeAt(0) - 0x80] as string)
   if (/[^\P{Cc}\t\r\n]/u.test(text)) return undefined
-  process.emitWarning(`${file} is not UTF-8, and is read as Windows-1252. Members that read it otherwise do not find this one: save it as UTF-8`, warningOf('GROUPCACHE_ENCODING'))
+  process.emitWarning(
+    `${file} is not UTF-8, and is read as Windows-1252. Members that read it otherwise do not find this one: save it as UTF-8`,
+    warningOf('GROUPCACHE_ENCODING')
+  )
   return text
 }

@@ -17,7 +17,16 @@ export const forget: Command = {
       const { code, message } = err as NodeJS.ErrnoException
       throw new CliError(`forget: ${message}`, code === 'ENOENT' || code === 'ENOTDIR' ? 2 : 1)
     })
-    if (processes === undefined) throw new CliError(`forget: expected the path that processes are given as \`folder\`, got ${plain(folder)}, which has other things and nothing of a cluster; nothing was deleted`, 2)
-    shell.print(flags.json === true ? JSON.stringify({ folder, processes }) : `${plain(folder)} has no values any more; ${processes} stopped ${processes === 1 ? 'process' : 'processes'} had left some`)
+    if (processes === undefined) {
+      throw new CliError(
+        `forget: expected the path that processes are given as \`folder\`, got ${plain(folder)}, which has other things and nothing of a cluster; nothing was deleted`,
+        2
+      )
+    }
+    shell.print(
+      flags.json === true
+        ? JSON.stringify({ folder, processes })
+        : `${plain(folder)} has no values any more; ${processes} stopped ${processes === 1 ? 'process' : 'processes'} had left some`
+    )
   }
 }

@@ -30,7 +30,11 @@ export async function run (argv: readonly string[], shell: MainShell): Promise<n
       return 0
     }
     const command = COMMANDS.find(each => each.name === name)
-    if (command === undefined) throw new CliError(`unknown command ${JSON.stringify(name)}; there are ${COMMANDS.map(each => each.name).join(', ')}`)
+    if (command === undefined) {
+      throw new CliError(
+        `unknown command ${JSON.stringify(name)}; there are ${COMMANDS.map(each => each.name).join(', ')}`
+      )
+    }
     const parsed = parse(command, rest)
     if (parsed.flags.help !== true) return await command.run(parsed, shell) ?? 0
     shell.print(helpOf(command))
@@ -58,11 +62,21 @@ function parse (command: Command, argv: string[]): Parsed {
   }
   const { values, positionals } = parsed
   if (values.help !== true && positionals.length !== command.args.length) {
-    throw new CliError(`${command.name}: expected ${command.args.length === 0 ? 'no arguments' : command.args.map(arg => `<${arg}>`).join(' ')}, got ${positionals.length}; see groupcache ${command.name} --help`)
+    throw new CliError(
+      `${command.name}: expected ${command.args.length === 0 ? 'no arguments' : command.args.map(arg => `<${arg}>`).join(' ')}, got ${positionals.length}; see groupcache ${command.name} --help`
+    )
   }
   return { flags: values as Parsed['flags'], args: positionals }
 }
 
 function overview (): string {
-  return ['groupcache <command> [options]', '', ...COMMANDS.map(({ name, args, summary }) => `  ${[name, ...args.map(arg => `<${arg}>`)].join(' ').padEnd(22)}${summary}`), '', 'groupcache <command> --help says more. groupcache --version says which one this is.'].join('\n')
+  return [
+    'groupcache <command> [options]',
+    '',
+    ...COMMANDS.map(
+      ({ name, args, summary }) => `  ${[name, ...args.map(arg => `<${arg}>`)].join(' ').padEnd(22)}${summary}`
+    ),
+    '',
+    'groupcache <command> --help says more. groupcache --version says which one this is.'
+  ].join('\n')
 }

@@ -10,17 +10,49 @@ const SPARKS_WIDE = 30
 /** Draws ten minutes as a sparkline. Each character shows the peak of twenty seconds. */
 export function sparks (curve: Curve): string {
   const wide = Math.ceil(MINUTES_10 / SPARKS_WIDE)
-  const columns = Array.from({ length: SPARKS_WIDE }, (_, i) => Math.max(0, ...curve.slice(Math.max(0, curve.length - (SPARKS_WIDE - i) * wide), Math.max(0, curve.length - (SPARKS_WIDE - i - 1) * wide)).map(Number)))
+  const columns = Array.from({ length: SPARKS_WIDE }, (_, i) =>
+    Math.max(
+      0,
+      ...curve
+        .slice(
+          Math.max(0, curve.length - (SPARKS_WIDE - i) * wide),
+          Math.max(0, curve.length - (SPARKS_WIDE - i - 1) * wide)
+        )
+        .map(Number)
+    )
+  )
   const most = Math.max(...columns)
   return columns.map(column => SPARKS[most === 0 ? 0 : Math.round(column / most * (SPARKS.length - 1))]).join('')
 }
 
-/** Formats a table, with numbers aligned right. @param widest - the most characters in a cell: a longer text is cut in the middle, because keys differ at their end */
-export function table (head: readonly string[], rows: ReadonlyArray<ReadonlyArray<string | number>>, widest = Infinity): string {
-  const texts = [head, ...rows].map(row => row.map(cell => typeof cell === 'number' ? cell.toLocaleString('en') : cut(plain(cell), widest)))
+/**
+ * Formats a table, with numbers aligned right.
+ * @param widest - the most characters in a cell: a longer text is cut in the middle, because keys differ at their end
+ */
+export function table (
+  head: readonly string[],
+  rows: ReadonlyArray<ReadonlyArray<string | number>>,
+  widest = Infinity
+): string {
+  const texts = [head, ...rows].map(row =>
+    row.map(cell => (typeof cell === 'number' ? cell.toLocaleString('en') : cut(plain(cell), widest)))
+  )
   const widths = head.map((_, column) => Math.max(...texts.map(row => (row[column] ?? '').length)))
-  const isNumber = head.map((_, column) => rows.length > 0 && rows.every(row => typeof row[column] === 'number' || /^(< )?[\d.,]+( %| \w+)?$|^–$/.test(String(row[column]))))
-  return texts.map(row => row.map((cell, column) => isNumber[column] === true ? cell.padStart(widths[column] as number) : cell.padEnd(widths[column] as number)).join('  ').trimEnd()).join('\n')
+  const isNumber = head.map(
+    (_, column) =>
+      rows.length > 0 &&
+      rows.every(row => typeof row[column] === 'number' || /^(< )?[\d.,]+( %| \w+)?$|^–$/.test(String(row[column])))
+  )
+  return texts
+    .map(row =>
+      row
+        .map((cell, column) =>
+          isNumber[column] === true ? cell.padStart(widths[column] as number) : cell.padEnd(widths[column] as number)
+        )
+        .join('  ')
+        .trimEnd()
+    )
+    .join('\n')
 }
 
 function cut (text: string, widest: number): string {
@@ -34,8 +66,9 @@ export function lines (text: string, wide: number, indent = ''): string[] {
   const broken: string[] = []
   for (const word of text.split(' ')) {
     const last = broken.at(-1)
-    if (last === undefined || last.length + 1 + word.length > wide) broken.push(indent + cut(word, wide - indent.length))
-    else broken[broken.length - 1] = `${last} ${word}`
+    if (last === undefined || last.length + 1 + word.length > wide) {
+      broken.push(indent + cut(word, wide - indent.length))
+    } else broken[broken.length - 1] = `${last} ${word}`
   }
   return broken
 }
@@ -43,7 +76,10 @@ export function lines (text: string, wide: number, indent = ''): string[] {
 /** Escapes the characters in untrusted text that would steer the terminal. */
 export function plain (text: string): string {
   // eslint-disable-next-line no-control-regex -- these are what is looked for
-  return text.replaceAll(/[\u0000-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  return text.replaceAll(
+    /[\u0000-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g,
+    char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
+  )
 }
 
 export function size (bytes: number | null | undefined): string {

@@ -15,7 +15,8 @@ const OLD_AFTER = 3_000
 export const top: Command = {
   name: 'top',
   args: [],
-  summary: 'What the whole cluster does, once a second: whether it is well, who stands out, what is asked for most. q ends it.',
+  summary:
+    'What the whole cluster does, once a second: whether it is well, who stands out, what is asked for most. q ends it.',
   flags: { ...CLIENT_FLAGS, count: { type: 'string', short: 'n', value: 'N', help: 'end after so many' } },
   async run (parsed, shell) {
     const { count = 'Infinity', json } = parsed.flags
@@ -34,7 +35,9 @@ export const top: Command = {
     const endKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
     try {
       for await (const [event, data] of client.events('/v1/cluster')) {
-        if (event === 'history') [gets, loads] = [eachSecond(data as HistoryColumns, 'gets'), eachSecond(data as HistoryColumns, 'loads')]
+        if (event === 'history') {
+          [gets, loads] = [eachSecond(data as HistoryColumns, 'gets'), eachSecond(data as HistoryColumns, 'loads')]
+        }
         if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`, 1)
         if (event !== 'look') continue
         const look = data as Look
@@ -59,7 +62,11 @@ export const top: Command = {
 /** Expands a history to one sample a second. For the time before watching began, it has only one per ten seconds. */
 function eachSecond (history: HistoryColumns, name: 'gets' | 'loads'): Curve {
   const { at } = history
-  return history[name].flatMap((rate, i) => Array<number | null>(Math.min(MINUTES_10, Math.max(1, Math.round((Number(at[i]) - Number(at[i - 1] ?? at[i])) / 1_000)))).fill(rate))
+  return history[name].flatMap((rate, i) =>
+    Array<number | null>(
+      Math.min(MINUTES_10, Math.max(1, Math.round((Number(at[i]) - Number(at[i - 1] ?? at[i])) / 1_000)))
+    ).fill(rate)
+  )
 }
 
 function oldNews (look: Look): string[] {
@@ -67,7 +74,11 @@ function oldNews (look: Look): string[] {
   const others = pagesOf(look)
   return [
     `? NO NEWS SINCE ${clock(at)}   cluster ${plain(cluster)}`,
-    ...lines(`${plain(name)}, which is asked, does not answer.${others === '' ? '' : ` Ask another member: --url ${others}`}`, WIDE, '  ')
+    ...lines(
+      `${plain(name)}, which is asked, does not answer.${others === '' ? '' : ` Ask another member: --url ${others}`}`,
+      WIDE,
+      '  '
+    )
   ]
 }
 
@@ -84,7 +95,11 @@ const FEWEST = 3
 const MANY = 12
 
 /** @param rows - the terminal's height */
-function screen ({ name, cluster, members, whole: { at, verdict, rates, hottest, groups, marks } }: Look, curves: { gets: Curve, loads: Curve }, rows = Infinity): string {
+function screen (
+  { name, cluster, members, whole: { at, verdict, rates, hottest, groups, marks } }: Look,
+  curves: { gets: Curve; loads: Curve },
+  rows = Infinity
+): string {
   const room = Math.max(FEWEST, Math.min(MANY, Math.floor((rows - OTHER_LINES) / 4)))
   const sorted = members.toSorted((a, b) => a.place - b.place)
   const shown = sorted.slice(0, 2 * room)
@@ -104,20 +119,62 @@ function screen ({ name, cluster, members, whole: { at, verdict, rates, hottest,
     '',
     table(['member', 'gets/s', 'keys', 'memory', 'cpu', 'loop delay', 'up'], shown.map(memberRow), WIDEST),
     ...(rest > 0 ? [`and ${rest} more`] : []),
-    ...(hottest.length === 0 ? [] : ['', table(['asked for most', 'group', 'gets/s', 'size', 'owner'], hottest.slice(0, room).map(({ key, group, rate: gets, bytes, owner }) => [key, group, rate(gets), size(bytes), owner ?? '–']), WIDEST - 8)]),
+    ...(hottest.length === 0
+      ? []
+      : [
+          '',
+          table(
+            ['asked for most', 'group', 'gets/s', 'size', 'owner'],
+            hottest
+              .slice(0, room)
+              .map(({ key, group, rate: gets, bytes, owner }) => [key, group, rate(gets), size(bytes), owner ?? '–']),
+            WIDEST - 8
+          )
+        ]),
     ...(groups.length === 0
       ? []
-      : ['', table(['group', 'gets/s', 'from memory', 'loads/s', 'load time', 'failed/s', 'memory', 'of'], groups.slice(0, room).map(({ name, gets, loads, loadErrors, loadTime, bytes, maxBytes }) => [
-          name, rate(gets), gets === 0 ? '–' : percent(Math.max(0, 1 - loads / gets)), rate(loads), wait(loadTime), rate(loadErrors), size(bytes), maxBytes === 0 ? '–' : size(maxBytes)
-        ]), WIDEST - 10)]),
-    ...(marks.length === 0 ? [] : ['', ...marks.slice(0, FEWEST).map(mark => `${clock(mark.at)}  ${plain(HAPPENED[mark.kind](mark))}`.slice(0, WIDE))])
+      : [
+          '',
+          table(
+            ['group', 'gets/s', 'from memory', 'loads/s', 'load time', 'failed/s', 'memory', 'of'],
+            groups
+              .slice(0, room)
+              .map(({ name, gets, loads, loadErrors, loadTime, bytes, maxBytes }) => [
+                name,
+                rate(gets),
+                gets === 0 ? '–' : percent(Math.max(0, 1 - loads / gets)),
+                rate(loads),
+                wait(loadTime),
+                rate(loadErrors),
+                size(bytes),
+                maxBytes === 0 ? '–' : size(maxBytes)
+              ]),
+            WIDEST - 10
+          )
+        ]),
+    ...(marks.length === 0
+      ? []
+      : [
+          '',
+          ...marks
+            .slice(0, FEWEST)
+            .map(mark => `${clock(mark.at)}  ${plain(HAPPENED[mark.kind](mark))}`.slice(0, WIDE))
+        ])
   ].join('\n')
 }
 
 function memberRow ({ name, self, state, share, since, figures }: MemberLook): string[] {
   const isGone = state === 'dead' || state === 'left'
   if (isGone) return [`${name} (${state})`, '–', '–', '–', '–', '–', '–']
-  return [`${name}${self ? ' *' : ''}`, rate(figures?.gets), percent(share), size(figures?.cached), figures === undefined ? '–' : percent(figures.cpu), wait(figures?.delay), time(figures?.uptime ?? since)]
+  return [
+    `${name}${self ? ' *' : ''}`,
+    rate(figures?.gets),
+    percent(share),
+    size(figures?.cached),
+    figures === undefined ? '–' : percent(figures.cpu),
+    wait(figures?.delay),
+    time(figures?.uptime ?? since)
+  ]
 }
 
 const HAPPENED: Readonly<Record<Mark['kind'], (mark: Mark) => string>> = {
@@ -125,7 +182,8 @@ const HAPPENED: Readonly<Record<Mark['kind'], (mark: Mark) => string>> = {
   leave: ({ name }) => `${name} left`,
   fail: ({ name }) => `${name} died`,
   dismiss: ({ name }) => `${name} is not expected any more`,
-  deploy: ({ count = 0, at, since = at, loads }) => `${count} members were replaced, in ${time(at - since)}${loads === undefined ? '' : `, which cost ${rate(loads)} loads`}`,
+  deploy: ({ count = 0, at, since = at, loads }) =>
+    `${count} members were replaced, in ${time(at - since)}${loads === undefined ? '' : `, which cost ${rate(loads)} loads`}`,
   tag: ({ name, group = '' }) => `tag ${name} of ${group} was removed`,
   group: ({ name }) => `all of ${name} was removed`
 }

@@ -1,4 +1,5 @@
-// Collects what one member shows on its status, its page and the command line: its cluster, its counts, its hottest keys, and its recent rates.
+// Collects what one member shows on its status, its page and the command line: its cluster, its counts, its hottest
+// keys, and its recent rates.
 
 import { performance } from 'node:perf_hooks'
 import { insiderOf, Refusal } from './context.js'
@@ -99,8 +100,14 @@ export class Board {
   constructor (door: Pick<Door, 'settings' | 'groups'>) {
     this.#door = door
     this.#totals = this.#sum()
-    for (const kind of ['join', 'leave', 'fail'] as const) this.#listen(`member:${kind}`, event => { this.#onMember(kind, event.detail) })
-    this.#listen('ring:change', () => { this.#shares = undefined })
+    for (const kind of ['join', 'leave', 'fail'] as const) {
+      this.#listen(`member:${kind}`, event => {
+        this.#onMember(kind, event.detail)
+      })
+    }
+    this.#listen('ring:change', () => {
+      this.#shares = undefined
+    })
     for (const member of door.settings.cache.members) this.#firstSeen.set(member.peerId.toString(), performance.now())
     this.#timer = setInterval(() => { this.#tick() }, SECOND).unref()
   }
@@ -145,10 +152,25 @@ export class Board {
     const view = (member: Member, since: number): MemberView => {
       const { name, displayName, self, state, weight, incarnation } = member
       const peerId = member.peerId.toString()
-      return { name, displayName, peerId, self, state, weight, incarnation, multiaddrs: member.multiaddrs.map(String), share: shares.get(peerId) ?? 0, since: Math.round(now - since) }
+      return {
+        name,
+        displayName,
+        peerId,
+        self,
+        state,
+        weight,
+        incarnation,
+        multiaddrs: member.multiaddrs.map(String),
+        share: shares.get(peerId) ?? 0,
+        since: Math.round(now - since)
+      }
     }
-    const present = this.#door.settings.cache.members.map(member => view(member, this.#firstSeen.get(member.peerId.toString()) ?? now))
-    const gone = [...this.#gone.values()].filter(({ at }) => now - at < goneFor).map(({ member, at }) => view(member, at))
+    const present = this.#door.settings.cache.members.map(member =>
+      view(member, this.#firstSeen.get(member.peerId.toString()) ?? now)
+    )
+    const gone = [...this.#gone.values()]
+      .filter(({ at }) => now - at < goneFor)
+      .map(({ member, at }) => view(member, at))
     return [...present, ...gone].sort((a, b) => a.displayName < b.displayName ? -1 : 1)
   }
 
@@ -208,7 +230,11 @@ export class Board {
     const totals = this.#sum()
     const last = this.#totals
     this.#totals = totals
-    this.history.push(Object.fromEntries(Object.entries(totals).map(([name, count]) => [name, count - last[name as keyof MemberRates]])) as unknown as MemberRates)
+    this.history.push(
+      Object.fromEntries(
+        Object.entries(totals).map(([name, count]) => [name, count - last[name as keyof MemberRates]])
+      ) as unknown as MemberRates
+    )
     if (this.history.length > HISTORY) this.history.shift()
     if (++this.#seconds % HALF_LIFE === 0) this.sampler.age(0.5)
     this.#tell()
@@ -220,7 +246,9 @@ export class Board {
 
   /** All groups of the member, except those by which side doors talk to each other. */
   #groups (): Record<string, GroupStats> {
-    return Object.fromEntries(Object.entries(this.#door.settings.cache.stats().groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name)))
+    return Object.fromEntries(
+      Object.entries(this.#door.settings.cache.stats().groups).filter(([name]) => !SIDE_DOOR_GROUPS.includes(name))
+    )
   }
 
   #sum (): MemberRates {
@@ -265,7 +293,9 @@ export class EventStreams {
   open (c: DoorContext, begin: Begin): Response {
     // an answer to HEAD has no body: nobody would read the stream
     if (c.req.method === 'HEAD') return c.body(null, 200, HEADERS)
-    if (this.#ends.size >= MAX_STREAMS) throw new Refusal(503, 'TooManyStreams', `there are ${MAX_STREAMS} streams of events already`)
+    if (this.#ends.size >= MAX_STREAMS) {
+      throw new Refusal(503, 'TooManyStreams', `there are ${MAX_STREAMS} streams of events already`)
+    }
     let end = (): void => {}
     const stream = new ReadableStream<Uint8Array>({
       start: controller => {

@@ -102,7 +102,13 @@ export function refuse (c: DoorContext, status: ContentfulStatusCode, name: stri
 /** @throws Refusal when this member serves no such group */
 export function servedOf (door: Door, name: string): Served {
   const served = door.groups.get(name)
-  if (served === undefined) throw new Refusal(404, 'NoSuchGroup', `this side door serves ${[...door.groups.keys()].map(known => JSON.stringify(known)).join(', ')}; the request names another group`)
+  if (served === undefined) {
+    throw new Refusal(
+      404,
+      'NoSuchGroup',
+      `this side door serves ${[...door.groups.keys()].map(known => JSON.stringify(known)).join(', ')}; the request names another group`
+    )
+  }
   return served
 }
 
@@ -128,11 +134,15 @@ export async function managedOf (door: Door, name: string): Promise<Served> {
 /** The JSON of a request's body. @throws InvalidParametersError */
 export async function jsonBody (c: DoorContext): Promise<Record<string, unknown>> {
   const body: unknown = await c.req.json().catch(() => undefined)
-  if (body === null || typeof body !== 'object' || Array.isArray(body)) throw new InvalidParametersError('body: expected a JSON object')
+  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
+    throw new InvalidParametersError('body: expected a JSON object')
+  }
   return body as Record<string, unknown>
 }
 
-/** A group as the handlers see it: answers of an HTTP origin, what clients put there, or values of the service itself. */
+/**
+ * A group as the handlers see it: answers of an HTTP origin, what clients put there, or values of the service itself.
+ */
 export interface Served {
   readonly group: Group<unknown>
   /** The same group, set only if the side door created it: clients may put values there. */
@@ -145,7 +155,15 @@ export interface Served {
 
 /** Bytes that a value may have beyond its body, for status, times and headers. */
 const HEAD_BYTES = 128 * 1024
-const NOTHING: Envelope = { status: 404, storedAt: 0, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0, headers: {}, body: new Uint8Array(0) }
+const NOTHING: Envelope = {
+  status: 404,
+  storedAt: 0,
+  fresh: 0,
+  staleWhileRevalidate: 0,
+  staleIfError: 0,
+  headers: {},
+  body: new Uint8Array(0)
+}
 
 /** @throws DuplicateGroupError */
 export function serve (
@@ -154,7 +172,18 @@ export function serve (
   const { cache, maxBodyBytes } = settings
   if ('group' in own) return ofService(own.group)
   if (own.origin === undefined && insiderOf({ settings }).isStore) return ofStore(cache.group(name))
-  const origin = own.origin === undefined ? undefined : new OriginGroup({ name, settings: own, origin: own.origin, maxBodyBytes, ask, peerId: cache.peerId, relay: relayOf(cache) })
+  const origin =
+    own.origin === undefined
+      ? undefined
+      : new OriginGroup({
+        name,
+        settings: own,
+        origin: own.origin,
+        maxBodyBytes,
+        ask,
+        peerId: cache.peerId,
+        relay: relayOf(cache)
+      })
   const group = cache.group<Uint8Array>(name, {
     load: origin?.load ?? nothing,
     codec: bytes(),
@@ -169,7 +198,13 @@ export function serve (
   })
   origin?.use(group)
   const answerOf = (value: unknown): Envelope => decodeEnvelope(value as Uint8Array)
-  return { group, answers: group, ...(origin === undefined ? {} : { origin }), answerOf, get: origin === undefined ? getPut(group, answerOf) : (key, wanted) => origin.get(key, wanted) }
+  return {
+    group,
+    answers: group,
+    ...(origin === undefined ? {} : { origin }),
+    answerOf,
+    get: origin === undefined ? getPut(group, answerOf) : (key, wanted) => origin.get(key, wanted)
+  }
 }
 
 /** Serves a group that the application created: bytes as they are, other values as JSON. */
@@ -177,7 +212,14 @@ function ofService (group: Group<unknown>): Served {
   const answerOf = (value: unknown): Envelope => {
     if (value === undefined) return { ...NOTHING, storedAt: Date.now() }
     const isBytes = value instanceof Uint8Array
-    return { ...NOTHING, status: 200, storedAt: Date.now(), fresh: Infinity, headers: { 'content-type': isBytes ? 'application/octet-stream' : 'application/json' }, body: isBytes ? value : Buffer.from(JSON.stringify(value, plain)) }
+    return {
+      ...NOTHING,
+      status: 200,
+      storedAt: Date.now(),
+      fresh: Infinity,
+      headers: { 'content-type': isBytes ? 'application/octet-stream' : 'application/json' },
+      body: isBytes ? value : Buffer.from(JSON.stringify(value, plain))
+    }
   }
   return { group, answerOf, get: getFrom(group, answerOf) }
 }

@@ -1,7 +1,8 @@
-// The side door keeps an envelope for each key: an HTTP answer with its times, as bytes. The times lie at fixed offsets, so that they can be
-// read without taking the rest apart.
+// The side door keeps an envelope for each key: an HTTP answer with its times, as bytes. The times lie at fixed
+// offsets, so that they can be read without taking the rest apart.
 //
-//   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError · u32 length · JSON · body
+//   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError · u32 length · JSON ·
+//   body
 //
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
 
@@ -9,7 +10,10 @@ import { isEndToEnd, isFieldValue } from './headers.js'
 import type { Fields } from './headers.js'
 
 export interface Times {
-  /** Milliseconds for which the answer is fresh; Infinity = until it is removed. In an envelope they count from `storedAt`, and include the time in other caches. */
+  /**
+   * Milliseconds for which the answer is fresh; Infinity = until it is removed. In an envelope they count from
+   * `storedAt`, and include the time in other caches.
+   */
   fresh: number
   /** Milliseconds after `fresh` in which the stale answer may be served while it is fetched anew. */
   staleWhileRevalidate: number
@@ -21,15 +25,24 @@ export interface Times {
 export interface Notes {
   /** If the answer has `Vary`: the request's values of the headers that `Vary` names. */
   selection?: Record<string, string>
-  /** If the answer has `Vary`: a random id. The keys of the other variants contain it, so nobody finds them once this value is gone. */
+  /**
+   * If the answer has `Vary`: a random id. The keys of the other variants contain it, so nobody finds them once this
+   * value is gone.
+   */
   id?: string
   /** Only a default says that the answer may be kept. */
   isGuess?: boolean
-  /** When the origin answered, by the wall clock of the member that asked it. For a client that asked later, the answer is a cache hit. */
+  /**
+   * When the origin answered, by the wall clock of the member that asked it. For a client that asked later, the answer
+   * is a cache hit.
+   */
   receivedAt?: number
   /** The answer was made for an earlier request: the origin, or a cache on the way, had stored it. */
   isAged?: boolean
-  /** The answer may not be kept. The origin was asked without a client's headers, so a client's own request may have another answer. */
+  /**
+   * The answer may not be kept. The origin was asked without a client's headers, so a client's own request may have
+   * another answer.
+   */
   isPassing?: boolean
   /** The value carries no answer: the asking member should get the answer from the group. */
   isKept?: boolean
@@ -39,7 +52,10 @@ export interface Notes {
 
 export interface Envelope extends Times {
   status: number
-  /** When the answer left the origin, by the wall clock of the member that fetched it. The answer's age counts from here. */
+  /**
+   * When the answer left the origin, by the wall clock of the member that fetched it. The answer's age counts from
+   * here.
+   */
   storedAt: number
   headers: Fields
   notes?: Notes
@@ -88,9 +104,17 @@ export function decodeEnvelope (bytes: Uint8Array): Envelope {
   if (bodyAt > view.length) throw new EnvelopeError('a value that is no answer of a side door: it ends too soon')
   const status = view.readUInt16BE(STATUS)
   // no response can be made with any other status
-  if (status < 200 || status > MAX_STATUS) throw new EnvelopeError(`a value that is no answer of a side door: expected a status from 200 to 599, got ${status}`)
+  if (status < 200 || status > MAX_STATUS) {
+    throw new EnvelopeError(
+      `a value that is no answer of a side door: expected a status from 200 to 599, got ${status}`
+    )
+  }
   const body = view.subarray(bodyAt)
-  if (BODILESS.includes(status) && body.length > 0) throw new EnvelopeError(`a value that is no answer of a side door: the status ${status} with a body of ${body.length} bytes`)
+  if (BODILESS.includes(status) && body.length > 0) {
+    throw new EnvelopeError(
+      `a value that is no answer of a side door: the status ${status} with a body of ${body.length} bytes`
+    )
+  }
   return { status, storedAt: storedAtIn(view), ...timesIn(view), ...headIn(view.toString('utf8', HEAD, bodyAt)), body }
 }
 
@@ -101,12 +125,18 @@ export function envelopeTimes (bytes: Uint8Array): Times {
 
 function viewOf (bytes: Uint8Array): Buffer {
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  if (view.length < HEAD || (view[0] !== PLAIN && view[0] !== FULL)) throw new EnvelopeError('a value that is no answer of a side door: does another program fill the group?')
+  if (view.length < HEAD || (view[0] !== PLAIN && view[0] !== FULL)) {
+    throw new EnvelopeError('a value that is no answer of a side door: does another program fill the group?')
+  }
   return view
 }
 
 function timesIn (view: Buffer): Times {
-  return { fresh: timeAt(view, FRESH), staleWhileRevalidate: timeAt(view, WHILE_REVALIDATE), staleIfError: timeAt(view, IF_ERROR) }
+  return {
+    fresh: timeAt(view, FRESH),
+    staleWhileRevalidate: timeAt(view, WHILE_REVALIDATE),
+    staleIfError: timeAt(view, IF_ERROR)
+  }
 }
 
 function timeAt (view: Buffer, at: number): number {
@@ -117,7 +147,9 @@ function timeAt (view: Buffer, at: number): number {
 
 function storedAtIn (view: Buffer): number {
   const ms = view.readDoubleBE(STORED_AT)
-  if (!Number.isFinite(ms)) throw new EnvelopeError(`a value that is no answer of a side door: it was stored at ${ms} ms`)
+  if (!Number.isFinite(ms)) {
+    throw new EnvelopeError(`a value that is no answer of a side door: it was stored at ${ms} ms`)
+  }
   return ms
 }
 
@@ -133,15 +165,22 @@ function headIn (json: string): Pick<Envelope, 'headers' | 'notes'> {
   let notes: Notes | undefined
   for (const [name, value] of Object.entries(parsed ?? {})) {
     if (name === '') notes = notesIn(value)
-    else if (isEndToEnd(name) && (isFieldValue(value) || (Array.isArray(value) && value.every(isFieldValue)))) headers[name] = value
+    else if (isEndToEnd(name) && (isFieldValue(value) || (Array.isArray(value) && value.every(isFieldValue)))) {
+      headers[name] = value
+    }
   }
   return notes === undefined ? { headers } : { headers, notes }
 }
 
 function notesIn (value: unknown): Notes {
-  const { selection, id, isGuess, receivedAt, isAged, isPassing, isKept, failure } = (value ?? {}) as Record<string, unknown>
+  const { selection, id, isGuess, receivedAt, isAged, isPassing, isKept, failure } = (value ?? {}) as Record<
+    string,
+    unknown
+  >
   return {
-    ...(selection !== null && typeof selection === 'object' && Object.values(selection).every(isFieldValue) ? { selection: selection as Record<string, string> } : {}),
+    ...(selection !== null && typeof selection === 'object' && Object.values(selection).every(isFieldValue)
+      ? { selection: selection as Record<string, string> }
+      : {}),
     ...(typeof id === 'string' ? { id } : {}),
     ...(isGuess === true ? { isGuess } : {}),
     ...(typeof receivedAt === 'number' ? { receivedAt } : {}),

@@ -1,5 +1,5 @@
-// Puts into words whether a cluster is well, which members and groups stand out, and what to do about it. Pure rules: the page and the command line
-// show their results.
+// Puts into words whether a cluster is well, which members and groups stand out, and what to do about it. Pure rules:
+// the page and the command line show their results.
 
 import { isTooSmall, loaderTrouble } from '../../observability/troubles.js'
 import { isPresent } from '../../cluster/membership/member-record.js'
@@ -38,7 +38,10 @@ export interface MemberFacts {
     /** The longest delay of its event loop, and the number of seconds with a delay over LATE. */
     readonly delay: number
     readonly lateSeconds: number
-    /** The member was computing in most of the late seconds. Otherwise its machine had no time for it, or it waited for a file. */
+    /**
+     * The member was computing in most of the late seconds. Otherwise its machine had no time for it, or it waited for
+     * a file.
+     */
     readonly computes: boolean
     /** How many members it sees, or saw a moment ago. */
     readonly sees: number
@@ -54,7 +57,10 @@ const SETTLED_AFTER = 10_000
 /** A process that has just started compiles, connects and fills its memory: nobody compares it with the others yet. */
 export const NEW_FOR = 60_000
 const SLOW = { times: 10, ms: 100, always: 1_000 }
-/** Milliseconds of delay from which an event loop counts as late. A single delay may just be a large value, or the garbage collector. */
+/**
+ * Milliseconds of delay from which an event loop counts as late. A single delay may just be a large value, or the
+ * garbage collector.
+ */
 export const LATE = 400
 const LATE_SECONDS = 5
 const FAILING = { times: 3, part: 0.05, least: 10 }
@@ -63,54 +69,129 @@ const BUSY = { times: 3, gets: 3_000 }
 const NOTHING = 0.05
 
 const HELP = {
-  missing: { advice: 'Start it again. If it is not coming back, say so on the live page, in the list of members.', manual: 'a-member-died' },
-  silent: { advice: 'The others answer for its keys within seconds. If it stays silent, its process hangs or its machine is cut off: restart it.', manual: 'a-member-does-not-answer' },
+  missing: {
+    advice: 'Start it again. If it is not coming back, say so on the live page, in the list of members.',
+    manual: 'a-member-died'
+  },
+  silent: {
+    advice:
+      'The others answer for its keys within seconds. If it stays silent, its process hangs or its machine is cut off: restart it.',
+    manual: 'a-member-does-not-answer'
+  },
   name: { advice: 'Give each process a name of its own.', manual: 'two-members-have-one-name' },
   sees: { advice: 'Open the port of each member to all others.', manual: 'a-process-finds-no-others' },
   slow: { advice: 'Look at the processor and the network of its machine.', manual: 'a-member-is-slow' },
   late: { advice: 'Move long computations out of its event loop.', manual: 'a-blocked-event-loop' },
-  starved: { advice: 'See what else its machine does, and raise its CPU limit if it has one.', manual: 'a-member-is-slow' },
-  loads: { advice: 'Look at what only this member has: its configuration, its network, its connections to the database.', manual: 'a-loader-fails' },
-  outage: { advice: 'See to what the loader asks, such as the database. Until then the cache answers with what it has.', manual: 'a-loader-fails' },
-  failing: { advice: 'The message says why. Where a record does not exist, let the loader return null: that is kept, and no error.', manual: 'a-loader-fails' },
-  hanging: { advice: 'See to what the loader asks, such as the database: it takes questions, and does not answer.', manual: 'a-loader-fails' },
+  starved: {
+    advice: 'See what else its machine does, and raise its CPU limit if it has one.',
+    manual: 'a-member-is-slow'
+  },
+  loads: {
+    advice: 'Look at what only this member has: its configuration, its network, its connections to the database.',
+    manual: 'a-loader-fails'
+  },
+  outage: {
+    advice: 'See to what the loader asks, such as the database. Until then the cache answers with what it has.',
+    manual: 'a-loader-fails'
+  },
+  failing: {
+    advice:
+      'The message says why. Where a record does not exist, let the loader return null: that is kept, and no error.',
+    manual: 'a-loader-fails'
+  },
+  hanging: {
+    advice: 'See to what the loader asks, such as the database: it takes questions, and does not answer.',
+    manual: 'a-loader-fails'
+  },
   memory: { advice: 'Raise its maxBytes, or add members.', manual: 'too-little-memory' },
-  gets: { advice: 'Their loads take long: look at the slowest loads below, or have old values served meanwhile.', manual: 'slow-gets' }
+  gets: {
+    advice: 'Their loads take long: look at the slowest loads below, or have old values served meanwhile.',
+    manual: 'slow-gets'
+  }
 } as const satisfies Record<string, Help>
 
 /** Returns the findings of each member, the worst first. */
 export function findingsOf (members: readonly MemberFacts[]): Finding[][] {
   const present = members.filter(isPresent)
   const told = present.flatMap(({ told }) => told ?? [])
-  const typical = { took: median(told.flatMap(({ took }) => took ?? [])), gets: median(told.map(({ gets }) => gets)), failing: median(told.map(failingPart)), version: mostFrequent(told.map(({ version }) => version)) }
+  const typical = {
+    took: median(told.flatMap(({ took }) => took ?? [])),
+    gets: median(told.map(({ gets }) => gets)),
+    failing: median(told.map(failingPart)),
+    version: mostFrequent(told.map(({ version }) => version))
+  }
   return members.map(member => {
-    if (member.state === 'dead') return [member.isMissing ? { level: 'warn', text: `died ${ago(member.since)} and is not back`, ...HELP.missing } : { level: 'note', text: `died ${ago(member.since)}` }]
+    if (member.state === 'dead') {
+      return [
+        member.isMissing
+          ? { level: 'warn', text: `died ${ago(member.since)} and is not back`, ...HELP.missing }
+          : { level: 'note', text: `died ${ago(member.since)}` }
+      ]
+    }
     if (member.state === 'left') return [{ level: 'note', text: `left ${ago(member.since)}` }]
     const findings = [...ofPresence(member, present), ...ofFigures(member, typical)]
     return findings.sort((a, b) => rankOf(a.level) - rankOf(b.level))
   })
 }
 
-function * ofPresence ({ state, weight, share, since, isOld, silentFor, told }: MemberFacts, present: readonly MemberFacts[]): Generator<Finding> {
-  if (!isOld && silentFor > SILENT_AFTER) yield { level: 'warn', text: `has not answered for ${time(silentFor)}`, ...HELP.silent }
+function * ofPresence (
+  { state, weight, share, since, isOld, silentFor, told }: MemberFacts,
+  present: readonly MemberFacts[]
+): Generator<Finding> {
+  if (!isOld && silentFor > SILENT_AFTER) {
+    yield { level: 'warn', text: `has not answered for ${time(silentFor)}`, ...HELP.silent }
+  }
   // only a note: the member still answers here, and one lost probe is no trouble
   else if (state === 'suspect') yield { level: 'note', text: 'did not answer another member in time' }
   if (isOld) yield { level: 'note', text: 'runs version 0.1, whose figures are not shown here' }
   if (since < SETTLED_AFTER) return
-  if (share === 0 && weight > 0 && present.some(other => other.share > 0)) yield { level: 'warn', text: 'owns no keys, because another member has its name', ...HELP.name }
-  if (told !== undefined && told.sees < present.length && present.every(other => other.since >= SETTLED_AFTER)) yield { level: 'warn', text: `sees ${told.sees} of ${present.length} members`, ...HELP.sees }
+  if (share === 0 && weight > 0 && present.some(other => other.share > 0)) {
+    yield { level: 'warn', text: 'owns no keys, because another member has its name', ...HELP.name }
+  }
+  if (told !== undefined && told.sees < present.length && present.every(other => other.since >= SETTLED_AFTER)) {
+    yield { level: 'warn', text: `sees ${told.sees} of ${present.length} members`, ...HELP.sees }
+  }
 }
 
-function * ofFigures ({ told, silentFor }: MemberFacts, typical: { took: number, gets: number, failing: number, version: string | undefined }): Generator<Finding> {
+function * ofFigures (
+  { told, silentFor }: MemberFacts,
+  typical: { took: number; gets: number; failing: number; version: string | undefined }
+): Generator<Finding> {
   if (told === undefined || silentFor > SILENT_AFTER) return
   const { took, delay, lateSeconds, computes, gets, errors, version, uptime } = told
   if (version !== typical.version) yield { level: 'note', text: `runs version ${version}, most run ${typical.version}` }
   if (uptime < NEW_FOR) return
-  if (took !== undefined && took > SLOW.ms && took > SLOW.times * typical.took) yield { level: 'warn', text: `answers ${Math.round(took / typical.took)} times slower than the others, in ${time(took)}`, ...HELP.slow }
-  else if (took !== undefined && took > SLOW.always) yield { level: 'warn', text: `answers only after ${time(took)}`, ...HELP.slow }
-  if (lateSeconds >= LATE_SECONDS) yield { level: 'warn', ...computes ? { text: `stands still for up to ${time(delay)}: something blocks its event loop`, ...HELP.late } : { text: `gets no processor for up to ${time(delay)}`, ...HELP.starved } }
-  if (errors >= FAILING.least && errors > FAILING.part * gets && failingPart({ errors, gets }) > FAILING.times * typical.failing) yield { level: 'warn', text: `fails for ${percent(errors / gets)} of its gets, and the others do not`, ...HELP.loads }
-  if (gets > BUSY.gets && gets > BUSY.times * typical.gets && typical.gets > 0) yield { level: 'note', text: `is asked ${Math.round(gets / typical.gets)} times as much as the others` }
+  if (took !== undefined && took > SLOW.ms && took > SLOW.times * typical.took) {
+    yield {
+      level: 'warn',
+      text: `answers ${Math.round(took / typical.took)} times slower than the others, in ${time(took)}`,
+      ...HELP.slow
+    }
+  } else if (took !== undefined && took > SLOW.always) {
+    yield { level: 'warn', text: `answers only after ${time(took)}`, ...HELP.slow }
+  }
+  if (lateSeconds >= LATE_SECONDS) {
+    yield {
+      level: 'warn',
+      ...(computes
+        ? { text: `stands still for up to ${time(delay)}: something blocks its event loop`, ...HELP.late }
+        : { text: `gets no processor for up to ${time(delay)}`, ...HELP.starved })
+    }
+  }
+  if (
+    errors >= FAILING.least &&
+    errors > FAILING.part * gets &&
+    failingPart({ errors, gets }) > FAILING.times * typical.failing
+  ) {
+    yield {
+      level: 'warn',
+      text: `fails for ${percent(errors / gets)} of its gets, and the others do not`,
+      ...HELP.loads
+    }
+  }
+  if (gets > BUSY.gets && gets > BUSY.times * typical.gets && typical.gets > 0) {
+    yield { level: 'note', text: `is asked ${Math.round(gets / typical.gets)} times as much as the others` }
+  }
 }
 
 /** A group's figures, summed over all members. */
@@ -123,7 +204,10 @@ export interface GroupTotal extends GroupFacts {
   readonly recentMs: number
 }
 
-/** Returns the findings of a group, the worst first. @param was - its previous findings: they stay until the trouble is clearly over */
+/**
+ * Returns the findings of a group, the worst first.
+ * @param was - its previous findings: they stay until the trouble is clearly over
+ */
 export function findingsOfGroup (group: GroupTotal, was: readonly Finding[] = []): Finding[] {
   const { name, failure, recentFailed, recentGets, recentAgain, recentMs, unanswered } = group
   const said = (help: Help): boolean => was.some(({ manual }) => manual === help.manual)
@@ -132,11 +216,29 @@ export function findingsOfGroup (group: GroupTotal, was: readonly Finding[] = []
   const trouble = loaderTrouble(group, said(HELP.outage))
   // a 'bad' finding stays 'bad' until the trouble is over
   const wasBad = was.some(({ level }) => level === 'bad')
-  if (trouble === 'outage') findings.push({ level: 'bad', text: `no value of ${name} can be loaded${reason}`, ...HELP.outage })
-  if (trouble === 'hanging') findings.push({ level: 'bad', text: `no load of ${name} has come to an end for ${time(unanswered)}`, ...HELP.hanging })
-  if (trouble === 'failing') findings.push({ level: wasBad || recentFailed >= MANY_FAIL * recentGets ? 'bad' : 'warn', text: `${percent(recentFailed / Math.max(1, recentGets))} of the gets of ${name} fail${reason}`, ...HELP.failing })
+  if (trouble === 'outage') {
+    findings.push({ level: 'bad', text: `no value of ${name} can be loaded${reason}`, ...HELP.outage })
+  }
+  if (trouble === 'hanging') {
+    findings.push({
+      level: 'bad',
+      text: `no load of ${name} has come to an end for ${time(unanswered)}`,
+      ...HELP.hanging
+    })
+  }
+  if (trouble === 'failing') {
+    findings.push({
+      level: wasBad || recentFailed >= MANY_FAIL * recentGets ? 'bad' : 'warn',
+      text: `${percent(recentFailed / Math.max(1, recentGets))} of the gets of ${name} fail${reason}`,
+      ...HELP.failing
+    })
+  }
   if (isTooSmall(group, said(HELP.memory))) {
-    findings.push({ level: 'warn', text: `${name} has too little memory: ${many(recentAgain / recentMs * 1_000)} values a second are dropped for room and loaded again`, ...HELP.memory })
+    findings.push({
+      level: 'warn',
+      text: `${name} has too little memory: ${many((recentAgain / recentMs) * 1_000)} values a second are dropped for room and loaded again`,
+      ...HELP.memory
+    })
   }
   return findings
 }
@@ -147,7 +249,11 @@ const MANY_FAIL = 0.1
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
   readonly isStopped?: boolean
-  readonly members: ReadonlyArray<{ readonly name: string, readonly state: Member['state'], readonly findings: readonly Finding[] }>
+  readonly members: ReadonlyArray<{
+    readonly name: string
+    readonly state: Member['state']
+    readonly findings: readonly Finding[]
+  }>
   readonly groups: ReadonlyArray<{ readonly findings: readonly Finding[] }>
   /** Members that died and are expected back. */
   readonly missing: readonly string[]
@@ -176,21 +282,37 @@ const MAX_REASONS = 3
 const SLOW_GETS = { part: 0.01, least: 10 }
 
 /** @param wasSlow - slow gets were a reason a moment ago */
-export function verdictOf ({ isStopped = false, members, groups, missing, gets, slow, rates }: ClusterFacts, wasSlow = false): Verdict {
+export function verdictOf (
+  { isStopped = false, members, groups, missing, gets, slow, rates }: ClusterFacts,
+  wasSlow = false
+): Verdict {
   const present = members.filter(isPresent).length
   const expected = present + missing.length
-  const count = missing.length === 0 ? `${present} ${present === 1 ? 'member' : 'members'}` : `${present} of ${expected} members`
+  const count =
+    missing.length === 0 ? `${present} ${present === 1 ? 'member' : 'members'}` : `${present} of ${expected} members`
   const found: Finding[] = groups.flatMap(({ findings }) => findings)
   if (isStopped) found.unshift({ level: 'bad', text: 'this member is stopped, and its side door is still open' })
-  if (missing.length > 0) found.push({ level: 'warn', text: `${listed(missing)} died and ${missing.length === 1 ? 'is' : 'are'} not back: ${count} are there`, ...HELP.missing })
-  const ofMembers = members.flatMap(({ name, state, findings: [worst] }) => worst !== undefined && worst.level !== 'note' && isPresent({ state }) ? { ...worst, name } : [])
+  if (missing.length > 0) {
+    found.push({
+      level: 'warn',
+      text: `${listed(missing)} died and ${missing.length === 1 ? 'is' : 'are'} not back: ${count} are there`,
+      ...HELP.missing
+    })
+  }
+  const ofMembers = members.flatMap(({ name, state, findings: [worst] }) =>
+    worst !== undefined && worst.level !== 'note' && isPresent({ state }) ? { ...worst, name } : []
+  )
   for (const one of ofMembers) {
     const [first, ...others] = ofMembers.filter(({ advice }) => advice === one.advice)
     const too = others.length === 0 ? '' : ` (${others.length} ${others.length === 1 ? 'other' : 'others'} too)`
     if (one === first) found.push({ ...one, text: `${one.name} ${one.text}${too}` })
   }
   // where loads do not come to an end, or the memory is too small, gets are slow because of that
-  if (found.every(({ manual }) => manual !== HELP.outage.manual && manual !== HELP.memory.manual) && slow >= SLOW_GETS.least && slow >= SLOW_GETS.part * gets * (wasSlow ? 0.5 : 1)) {
+  if (
+    found.every(({ manual }) => manual !== HELP.outage.manual && manual !== HELP.memory.manual) &&
+    slow >= SLOW_GETS.least &&
+    slow >= SLOW_GETS.part * gets * (wasSlow ? 0.5 : 1)
+  ) {
     found.push({ level: 'warn', text: `${percent(slow / gets)} of the gets take longer than a second`, ...HELP.gets })
   }
   const reasons = found.filter(({ level }) => level !== 'note').sort((a, b) => rankOf(a.level) - rankOf(b.level))
@@ -201,13 +323,22 @@ export function verdictOf ({ isStopped = false, members, groups, missing, gets, 
   return {
     level: worst.level as 'warn' | 'bad',
     title: TITLES[worst.level as 'warn' | 'bad'],
-    reasons: [...shown.map(({ text }) => text), ...reasons.length > MAX_REASONS ? [`and ${reasons.length - MAX_REASONS} more`] : []],
-    help: shown.map(({ advice, manual }) => advice === undefined || manual === undefined ? null : { advice, manual }),
+    reasons: [
+      ...shown.map(({ text }) => text),
+      ...(reasons.length > MAX_REASONS ? [`and ${reasons.length - MAX_REASONS} more`] : [])
+    ],
+    help: shown.map(({ advice, manual }) =>
+      advice === undefined || manual === undefined ? null : { advice, manual }
+    ),
     story
   }
 }
 
-const TITLES = { well: 'The cache is well', warn: 'The cache works, but something is off', bad: 'The cache needs attention' }
+const TITLES = {
+  well: 'The cache is well',
+  warn: 'The cache works, but something is off',
+  bad: 'The cache needs attention'
+}
 const RANKS = { well: 0, warn: 1, bad: 2 }
 
 /** Milliseconds that an improvement has to last before the verdict improves. */
@@ -231,7 +362,13 @@ export class SteadyVerdict {
       return verdict
     }
     if (verdict.reasons.length > 0) return { ...verdict, level: this.#shown, title: TITLES[this.#shown] }
-    return { ...verdict, level: this.#shown, title: TITLES[this.#shown], reasons: ['It seems to be over'], help: [null] }
+    return {
+      ...verdict,
+      level: this.#shown,
+      title: TITLES[this.#shown],
+      reasons: ['It seems to be over'],
+      help: [null]
+    }
   }
 }
 
@@ -242,7 +379,10 @@ function storyOf ({ gets, loads }: ClusterFacts['rates']): string {
 }
 
 /** The place of a member in lists: those that stand out are first, and those that went a while ago last. */
-export function placeOf ({ state, findings: [worst] }: Pick<ClusterFacts['members'][number], 'state' | 'findings'>): number {
+export function placeOf ({
+  state,
+  findings: [worst]
+}: Pick<ClusterFacts['members'][number], 'state' | 'findings'>): number {
   return worst?.level === 'note' && !isPresent({ state }) ? GONE : rankOf(worst?.level)
 }
 
@@ -273,7 +413,9 @@ function listed (names: readonly string[]): string {
 }
 
 function many (rate: number): string {
-  return rate >= 10 || Number.isInteger(rate) ? Math.round(rate).toLocaleString('en') : rate.toFixed(1).replace('.0', '')
+  return rate >= 10 || Number.isInteger(rate)
+    ? Math.round(rate).toLocaleString('en')
+    : rate.toFixed(1).replace('.0', '')
 }
 
 function percent (part: number): string {
@@ -288,5 +430,9 @@ function ago (ms: number): string {
 function time (ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`
   const seconds = Math.round(ms / 1_000)
-  return seconds < 60 ? `${seconds} s` : seconds < 3_600 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3_600)} h`
+  return seconds < 60
+    ? `${seconds} s`
+    : seconds < 3_600
+      ? `${Math.floor(seconds / 60)} min`
+      : `${Math.floor(seconds / 3_600)} h`
 }

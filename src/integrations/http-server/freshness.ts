@@ -1,5 +1,5 @@
-// Decides whether the cache keeps an origin's answer, for how long, and for which requests. RFC 9111 for a shared cache,
-// RFC 5861 for old answers, RFC 9213 for CDN-Cache-Control.
+// Decides whether the cache keeps an origin's answer, for how long, and for which requests. RFC 9111 for a shared
+// cache, RFC 5861 for old answers, RFC 9213 for CDN-Cache-Control.
 
 import { STATUS_CODES } from 'node:http'
 import { parseDictionary } from 'structured-headers'
@@ -41,7 +41,10 @@ export interface Freshness extends Times {
   isGuess: boolean
 }
 
-/** The lifetime of an answer that gives no hint at all, in milliseconds: long enough that a burst of clients does not all reach the origin. */
+/**
+ * The lifetime of an answer that gives no hint at all, in milliseconds: long enough that a burst of clients does not
+ * all reach the origin.
+ */
 const UNKNOWN = 2_000
 /** RFC 9111 §1.2.2: larger numbers count as this one. */
 export const MAX_SECONDS = 2 ** 31
@@ -53,12 +56,18 @@ const CACHEABLE = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501]
 const ABSENT = [404, 410]
 /** Milliseconds that an origin's `Date` may lie before the request that it answers. */
 const CLOCKS_DIFFER = 10_000
-/** Answers to requests that this cache does not make for itself: a part of a body, that nothing has changed, or that there is no such part. */
+/**
+ * Answers to requests that this cache does not make for itself: a part of a body, that nothing has changed, or that
+ * there is no such part.
+ */
 const PARTIAL = [206, 304, 416]
 /** These directives let other clients have an answer, including a cookie that it sets. */
 const SHARED = ['public', 's-maxage', 'max-age']
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
-/** RFC 9110 §5.6.7: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. Case does not count (RFC 9111 §4.2). */
+/**
+ * RFC 9110 §5.6.7: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. Case
+ * does not count (RFC 9111 §4.2).
+ */
 const DATES = [
   /^(?:mon|tue|wed|thu|fri|sat|sun), (?<day>\d\d) (?<month>[a-z]{3}) (?<year>\d{4}) (?<time>\d\d:\d\d:\d\d) gmt$/i,
   /^(?:mon|tues|wednes|thurs|fri|satur|sun)day, (?<day>\d\d)-(?<month>[a-z]{3})-(?<year>\d\d) (?<time>\d\d:\d\d:\d\d) gmt$/i,
@@ -80,7 +89,9 @@ export function parseCacheControl (header: string | null | undefined): Directive
 /** Returns the directives for this cache. A readable `CDN-Cache-Control` replaces `Cache-Control` and `Expires`. */
 export function directivesOf (headers: ResponseHead['headers']): { directives: Directives, expires: string | null } {
   const directives = targeted(headers.get('cdn-cache-control'))
-  return directives.size > 0 ? { directives, expires: null } : { directives: parseCacheControl(headers.get('cache-control')), expires: headers.get('expires') }
+  return directives.size > 0
+    ? { directives, expires: null }
+    : { directives: parseCacheControl(headers.get('cache-control')), expires: headers.get('expires') }
 }
 
 /** Whether and for how long an answer may be kept. @returns undefined when it may not be */
@@ -95,36 +106,46 @@ export function judge (response: ResponseHead, defaults: Lifetimes, exchange: Ex
   const isGuess = !isExplicit && heuristic === undefined
   // nothing says that the answer is the same for all clients
   if (isGuess && (exchange.isPersonal || status >= 500)) return undefined
-  const lifetime = isExplicit ? explicitLifetime(directives, expires, headers, exchange.receivedAt) : heuristic ?? (fallback === 'heuristic' ? UNKNOWN : fallback)
+  const lifetime = isExplicit
+    ? explicitLifetime(directives, expires, headers, exchange.receivedAt)
+    : (heuristic ?? (fallback === 'heuristic' ? UNKNOWN : fallback))
   if (isForOneClient(headers) || (headers.has('set-cookie') && lifetime === 0)) return undefined
   const age = ageOf(headers, exchange)
-  // §4.2.4: these forbid stale answers, whatever else is said; s-maxage forbids them unless a directive allows them explicitly
+  // §4.2.4: these forbid stale answers, whatever else is said; s-maxage forbids them unless a directive allows them
+  // explicitly
   const isStrict = ['no-cache', 'must-revalidate', 'proxy-revalidate'].some(name => directives.has(name))
   const isSilent = isStrict || directives.has('s-maxage') || status >= 400
   return {
     age,
     isGuess,
     fresh: directives.has('no-cache') ? 0 : Math.max(0, lifetime - age),
-    staleWhileRevalidate: isStrict ? 0 : duration(directives.get('stale-while-revalidate')) ?? (isSilent ? 0 : defaults.staleWhileRevalidate),
+    staleWhileRevalidate: isStrict
+      ? 0
+      : (duration(directives.get('stale-while-revalidate')) ?? (isSilent ? 0 : defaults.staleWhileRevalidate)),
     staleIfError: isStrict ? 0 : duration(directives.get('stale-if-error')) ?? (isSilent ? 0 : defaults.staleIfError)
   }
 }
 
 /**
- * Whether an answer sets a cookie that only the client who asked may have. `Expires` does not share it: many frameworks send that with each page, a
- * login included.
+ * Whether an answer sets a cookie that only the client who asked may have. `Expires` does not share it: many frameworks
+ * send that with each page, a login included.
  */
 function isForOneClient (headers: ResponseHead['headers']): boolean {
   const { directives } = directivesOf(headers)
   return headers.has('set-cookie') && (directives.has('no-cache') || !SHARED.some(name => directives.has(name)))
 }
 
-/** Milliseconds since the answer left the origin (§4.2.3). `Date` has whole seconds, and so has the difference from it. */
+/**
+ * Milliseconds since the answer left the origin (§4.2.3). `Date` has whole seconds, and so has the difference from it.
+ */
 function ageOf (headers: ResponseHead['headers'], { askedAt, receivedAt }: Exchange): number {
   const first = (headers.get('age') ?? '').split(',', 1)[0]?.trim() ?? ''
   const date = parseDate(headers.get('date'))
   const apparent = date === undefined ? 0 : Math.floor(receivedAt / 1_000) * 1_000 - date
-  return Math.min(Math.max(0, apparent, seconds(first) * 1_000 + Math.max(0, receivedAt - askedAt)), MAX_SECONDS * 1_000)
+  return Math.min(
+    Math.max(0, apparent, seconds(first) * 1_000 + Math.max(0, receivedAt - askedAt)),
+    MAX_SECONDS * 1_000
+  )
 }
 
 /** Milliseconds of a directive such as max-age; a value that is not a number gives 0 (§4.2.1: take it as stale). */
@@ -134,11 +155,17 @@ export function duration (value: string | true | undefined): number | undefined 
 
 /** Milliseconds since 1970; undefined if the text is not an HTTP date, or its time zone is not GMT. */
 export function parseDate (text: string | null | undefined): number | undefined {
-  const { day = '', month = '', year = '', time = '' } = DATES.map(form => form.exec(text?.trim() ?? '')).find(match => match !== null)?.groups ?? {}
+  const {
+    day = '',
+    month = '',
+    year = '',
+    time = ''
+  } = DATES.map(form => form.exec(text?.trim() ?? '')).find(match => match !== null)?.groups ?? {}
   const at = MONTHS.indexOf(month.toLowerCase())
   if (at === -1) return undefined
   const two = (part: number): string => String(part).padStart(2, '0')
-  const within = (century: number): number => Date.parse(`${century + Number(year)}-${two(at + 1)}-${two(Number(day))}T${time}Z`)
+  const within = (century: number): number =>
+    Date.parse(`${century + Number(year)}-${two(at + 1)}-${two(Number(day))}T${time}Z`)
   // a two-digit year is never taken to be more than fifty years ahead
   const ms = year.length === 4 ? within(0) : within(2000) > Date.now() + 50 * 365.25 * DAY ? within(1900) : within(2000)
   return Number.isNaN(ms) ? undefined : ms
@@ -154,24 +181,40 @@ function mayStore ({ status, headers }: ResponseHead, directives: Directives, { 
   return !isAuthorized || ['public', 's-maxage', 'must-revalidate'].some(name => directives.has(name))
 }
 
-function explicitLifetime (directives: Directives, expires: string | null, headers: ResponseHead['headers'], now: number): number {
+function explicitLifetime (
+  directives: Directives,
+  expires: string | null,
+  headers: ResponseHead['headers'],
+  now: number
+): number {
   const said = duration(directives.get('s-maxage')) ?? duration(directives.get('max-age'))
   if (said !== undefined) return said
   // §5.3: an Expires that is not a date, such as 0, has expired
   const end = parseDate(expires)
-  return end === undefined ? 0 : Math.min(Math.max(0, end - (parseDate(headers.get('date')) ?? now)), MAX_SECONDS * 1_000)
+  return end === undefined
+    ? 0
+    : Math.min(Math.max(0, end - (parseDate(headers.get('date')) ?? now)), MAX_SECONDS * 1_000)
 }
 
 function heuristicLifetime (headers: ResponseHead['headers'], now: number): number | undefined {
   const modified = parseDate(headers.get('last-modified'))
-  return modified === undefined ? undefined : Math.min(Math.max(0, ((parseDate(headers.get('date')) ?? now) - modified) / 10), DAY)
+  return modified === undefined
+    ? undefined
+    : Math.min(Math.max(0, ((parseDate(headers.get('date')) ?? now) - modified) / 10), DAY)
 }
 
-/** Parses `CDN-Cache-Control`, a structured field (RFC 9213). Ignores a malformed header, and directives whose value is neither true nor an integer. */
+/**
+ * Parses `CDN-Cache-Control`, a structured field (RFC 9213). Ignores a malformed header, and directives whose value is
+ * neither true nor an integer.
+ */
 function targeted (header: string | null): Directives {
   if (header === null) return new Map()
   try {
-    return new Map([...parseDictionary(header)].flatMap(([name, [value]]): Array<[string, string | true]> => value === true ? [[name, true]] : Number.isInteger(value) ? [[name, String(value as number)]] : []))
+    return new Map(
+      [...parseDictionary(header)].flatMap(([name, [value]]): Array<[string, string | true]> =>
+        value === true ? [[name, true]] : Number.isInteger(value) ? [[name, String(value as number)]] : []
+      )
+    )
   } catch {
     return new Map()
   }
@@ -190,31 +233,60 @@ export interface Examined {
   mayKeep: boolean
 }
 
-/** Headers that tell one person from another. An answer that varies by them is of use to nobody else, and is not kept. */
+/**
+ * Headers that tell one person from another. An answer that varies by them is of use to nobody else, and is not kept.
+ */
 export const PERSONAL: readonly string[] = ['cookie', 'authorization']
 
 /** @param previous - the stored answer that the origin was asked to confirm, if any */
-export function examine (answer: OriginAnswer, request: Fields, askedAt: number, defaults: Lifetimes, previous?: Envelope): Examined {
+export function examine (
+  answer: OriginAnswer,
+  request: Fields,
+  askedAt: number,
+  defaults: Lifetimes,
+  previous?: Envelope
+): Examined {
   const receivedAt = Date.now()
   const isConfirmed = answer.status === 304 && previous !== undefined
   const status = isConfirmed ? previous.status : answer.status
   // RFC 9111 §3.2: the headers of a 304 replace the stored ones, except Content-Length
   const sent = endToEnd(answer.headers, ['age'])
   const { 'content-length': _length, ...news } = sent
-  const headers: Fields = { ...(isConfirmed ? { ...previous.headers, ...news } : sent), via: viaThis(sent, answer.httpVersion) }
+  const headers: Fields = {
+    ...(isConfirmed ? { ...previous.headers, ...news } : sent),
+    via: viaThis(sent, answer.httpVersion)
+  }
   // many origins compress without sending Vary: Accept-Encoding
-  if (headers['content-encoding'] !== undefined && !/accept-encoding|\*/i.test(valueOf(headers, 'vary') ?? '')) headers.vary = [valueOf(headers, 'vary') ?? [], 'Accept-Encoding'].flat().join(', ')
-  const get = (name: string): string | null => (name === 'age' ? answer.headers.get(name) : valueOf(headers, name)) ?? null
+  if (headers['content-encoding'] !== undefined && !/accept-encoding|\*/i.test(valueOf(headers, 'vary') ?? '')) {
+    headers.vary = [valueOf(headers, 'vary') ?? [], 'Accept-Encoding'].flat().join(', ')
+  }
+  const get = (name: string): string | null =>
+    (name === 'age' ? answer.headers.get(name) : valueOf(headers, name)) ?? null
   const said = { get, has: (name: string) => get(name) !== null }
-  const verdict = judge({ status, headers: said }, defaults, { askedAt, receivedAt, isPersonal: isPersonal(request), isAuthorized: request.authorization !== undefined })
+  const verdict = judge({ status, headers: said }, defaults, {
+    askedAt,
+    receivedAt,
+    isPersonal: isPersonal(request),
+    isAuthorized: request.authorization !== undefined
+  })
   const tags = tagsOf(said)
   const vary = get('vary')
   const selection = vary === null ? undefined : selectionOf(vary, request)
-  const { age, isGuess, ...times } = verdict ?? { age: 0, isGuess: false, fresh: 0, staleWhileRevalidate: 0, staleIfError: 0 }
+  const { age, isGuess, ...times } = verdict ?? {
+    age: 0,
+    isGuess: false,
+    fresh: 0,
+    staleWhileRevalidate: 0,
+    staleIfError: 0
+  }
   const notes: Notes = {
     receivedAt,
-    ...(answer.headers.has('age') || (parseDate(answer.headers.get('date')) ?? Infinity) < askedAt - CLOCKS_DIFFER ? { isAged: true } : {}),
-    ...(selection === undefined ? {} : { selection, id: previous?.notes?.id ?? randomBytes(12).toString('base64url') }),
+    ...(answer.headers.has('age') || (parseDate(answer.headers.get('date')) ?? Infinity) < askedAt - CLOCKS_DIFFER
+      ? { isAged: true }
+      : {}),
+    ...(selection === undefined
+      ? {}
+      : { selection, id: previous?.notes?.id ?? randomBytes(12).toString('base64url') }),
     ...(isGuess ? { isGuess } : {})
   }
   return {
@@ -222,7 +294,12 @@ export function examine (answer: OriginAnswer, request: Fields, askedAt: number,
     head: { status, storedAt: receivedAt - age, ...times, fresh: times.fresh + age, headers, notes },
     tags,
     // a confirmation may bring a cookie of its own
-    mayKeep: verdict !== undefined && !isForOneClient(answer.headers) && (Math.max(times.fresh, times.staleWhileRevalidate, times.staleIfError) > 0 || said.has('etag') || said.has('last-modified')) &&
+    mayKeep:
+      verdict !== undefined &&
+      !isForOneClient(answer.headers) &&
+      (Math.max(times.fresh, times.staleWhileRevalidate, times.staleIfError) > 0 ||
+        said.has('etag') ||
+        said.has('last-modified')) &&
       // with tags that a group cannot keep, a removal by one of them would not reach the answer
       mayBeTags(tags) && !PERSONAL.some(name => (selection?.[name] ?? '') !== '')
   }
@@ -241,7 +318,10 @@ export function fits ({ notes, headers }: Pick<Envelope, 'notes' | 'headers'>, r
 export function validators (previous: Envelope | undefined, request: Fields): Fields {
   if (previous === undefined || !fits(previous, request)) return {}
   const { etag, 'last-modified': modified } = previous.headers
-  return { ...(etag === undefined ? {} : { 'if-none-match': etag }), ...(modified === undefined ? {} : { 'if-modified-since': modified }) }
+  return {
+    ...(etag === undefined ? {} : { 'if-none-match': etag }),
+    ...(modified === undefined ? {} : { 'if-modified-since': modified })
+  }
 }
 
 /** Whether a stale answer may be served in place of an error (RFC 5861 §4). */

@@ -31,10 +31,24 @@ export interface GroupLook extends GroupTotal {
 const SECOND = 1_000
 const MAX_SLOW = 3
 /** The figures that are summed over all members. */
-const SUMS = ['items', 'bytes', 'maxBytes', 'recentGets', 'recentFailed', 'recentEvictions', 'recentAgain', 'failedKeys', 'running', 'missed'] as const
+const SUMS = [
+  'items',
+  'bytes',
+  'maxBytes',
+  'recentGets',
+  'recentFailed',
+  'recentEvictions',
+  'recentAgain',
+  'failedKeys',
+  'running',
+  'missed'
+] as const
 
 /** @param before - the previous result @returns the groups in trouble first, then the busiest */
-export function groupsOf (told: ReadonlyArray<{ before?: Figures, figures: Figures }>, before: readonly GroupLook[] = []): GroupLook[] {
+export function groupsOf (
+  told: ReadonlyArray<{ before?: Figures; figures: Figures }>,
+  before: readonly GroupLook[] = []
+): GroupLook[] {
   const parts = new Map<string, GroupAtMember[]>()
   for (const { before, figures } of told) {
     for (const group of figures.groups) {
@@ -55,12 +69,26 @@ function busyness ({ recentGets }: Pick<GroupLook, 'recentGets'>): number {
 }
 
 /** A group at one member. */
-interface GroupAtMember { readonly group: GroupFigures, readonly last: GroupFigures | undefined, readonly seconds: number }
+interface GroupAtMember {
+  readonly group: GroupFigures
+  readonly last: GroupFigures | undefined
+  readonly seconds: number
+}
 
 function lookOf (name: string, parts: readonly GroupAtMember[]): Omit<GroupLook, 'findings'> {
-  const rate = (of: (group: GroupFigures) => number): number => parts.reduce((sum, { group, last, seconds }) => last === undefined || seconds <= 0 ? sum : sum + Math.max(0, of(group) - of(last)) / seconds, 0)
-  const sums = Object.fromEntries(SUMS.map(sum => [sum, parts.reduce((all, { group }) => all + group[sum], 0)])) as Record<typeof SUMS[number], number>
-  const failed = parts.filter(({ group }) => group.failure !== '').map(({ group }) => group).sort((a, b) => a.failedAgo - b.failedAgo)
+  const rate = (of: (group: GroupFigures) => number): number =>
+    parts.reduce(
+      (sum, { group, last, seconds }) =>
+        last === undefined || seconds <= 0 ? sum : sum + Math.max(0, of(group) - of(last)) / seconds,
+      0
+    )
+  const sums = Object.fromEntries(
+    SUMS.map(sum => [sum, parts.reduce((all, { group }) => all + group[sum], 0)])
+  ) as Record<(typeof SUMS)[number], number>
+  const failed = parts
+    .filter(({ group }) => group.failure !== '')
+    .map(({ group }) => group)
+    .sort((a, b) => a.failedAgo - b.failedAgo)
   const ended = rate(({ loadsEnded }) => loadsEnded)
   return {
     name,
@@ -86,6 +114,11 @@ function lookOf (name: string, parts: readonly GroupAtMember[]): Omit<GroupLook,
 /** Returns the slowest loads. Lists each key once, although several members may have loaded it. */
 function slowestOf (parts: readonly GroupAtMember[]): GroupLook['slowest'] {
   const times = new Map<string, number>()
-  for (const { group } of parts) for (const { key, ms } of group.slowest) times.set(key, Math.max(ms, times.get(key) ?? 0))
-  return [...times].map(([key, ms]) => ({ key, ms })).sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
+  for (const { group } of parts) {
+    for (const { key, ms } of group.slowest) times.set(key, Math.max(ms, times.get(key) ?? 0))
+  }
+  return [...times]
+    .map(([key, ms]) => ({ key, ms }))
+    .sort((a, b) => b.ms - a.ms)
+    .slice(0, MAX_SLOW)
 }

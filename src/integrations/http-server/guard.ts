@@ -1,4 +1,5 @@
-// Decides which requests the side door accepts. Each rule is a middleware; they run before the handlers, in the order of this file.
+// Decides which requests the side door accepts. Each rule is a middleware; they run before the handlers, in the order
+// of this file.
 
 import { LRUCache } from 'lru-cache'
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -24,7 +25,13 @@ const LINKED_PATHS = ['/', '/manual']
 const READS = /^\/v1\/[^/]+:getMany$/
 
 export function guards (settings: SideDoorSettings): Guard[] {
-  return [wellFormed, ...(settings.isLoopback || settings.allowedHosts.size > 0 ? [knownHost(settings)] : []), sameSite(settings), rate(settings), authorized(settings)]
+  return [
+    wellFormed,
+    ...(settings.isLoopback || settings.allowedHosts.size > 0 ? [knownHost(settings)] : []),
+    sameSite(settings),
+    rate(settings),
+    authorized(settings)
+  ]
 }
 
 /** Refuses paths that programs on the way may read differently: those that cannot be decoded, or lead elsewhere. */
@@ -32,26 +39,39 @@ const wellFormed: Guard = async (c, next) => {
   const { url = '' } = c.env.incoming
   const path = url.split('?', 1)[0] ?? ''
   if (path.split('/').some(segment => /^(\.|%2e){1,2}$/i.test(segment))) {
-    throw new Refusal(400, 'BadPath', 'the path has a segment . or .., which programs on the way take out; for a key of that name: /v1/{group}:key?key=..')
+    throw new Refusal(
+      400,
+      'BadPath',
+      'the path has a segment . or .., which programs on the way take out; for a key of that name: /v1/{group}:key?key=..'
+    )
   }
   if (!isDecodable(path)) throw new Refusal(400, 'BadPath', 'the path is not percent-encoded UTF-8')
   await next()
 }
 
-/** Guards against DNS rebinding: another site may have its own name lead to this address. A request for an address, as probes make it, names no site. */
+/**
+ * Guards against DNS rebinding: another site may have its own name lead to this address. A request for an address, as
+ * probes make it, names no site.
+ */
 function knownHost (settings: SideDoorSettings): Guard {
   const { isLoopback } = settings
   return async (c, next) => {
     const host = (c.env.incoming.headers.host ?? '').toLowerCase().replace(/:\d+$/, '')
     const isKnown = isOwnHost(settings, host) || (!isLoopback && isAddress(host))
-    if (!isKnown) throw new Refusal(403, 'UnknownHost', 'the Host header names another host than this one; allow it with allowedHosts, or --allowed-host, if it should')
+    if (!isKnown) {
+      throw new Refusal(
+        403,
+        'UnknownHost',
+        'the Host header names another host than this one; allow it with allowedHosts, or --allowed-host, if it should'
+      )
+    }
     await next()
   }
 }
 
 /**
- * Refuses requests that a browser marks as coming from another site. Such pages may change nothing, and may fetch only answers of an origin,
- * whose own headers say who may read them.
+ * Refuses requests that a browser marks as coming from another site. Such pages may change nothing, and may fetch only
+ * answers of an origin, whose own headers say who may read them.
  */
 function sameSite ({ groups }: SideDoorSettings): Guard {
   const isOfOrigin = (c: DoorContext): boolean => {
@@ -62,8 +82,13 @@ function sameSite ({ groups }: SideDoorSettings): Guard {
     const origin = c.req.header('origin')
     const site = c.req.header('sec-fetch-site')
     // prefers Sec-Fetch-Site, because a proxy in front may change Host; over plain http a browser sends only Origin
-    const isForeign = site === undefined ? origin !== undefined && hostIn(origin) !== c.env.incoming.headers.host?.toLowerCase() : site !== 'same-origin' && site !== 'none'
-    if (isForeign && !LINKED_PATHS.includes(c.req.path) && !isOfOrigin(c)) throw new Refusal(403, 'CrossSite', 'a page of another site asked')
+    const isForeign =
+      site === undefined
+        ? origin !== undefined && hostIn(origin) !== c.env.incoming.headers.host?.toLowerCase()
+        : site !== 'same-origin' && site !== 'none'
+    if (isForeign && !LINKED_PATHS.includes(c.req.path) && !isOfOrigin(c)) {
+      throw new Refusal(403, 'CrossSite', 'a page of another site asked')
+    }
     await next()
   }
 }
@@ -90,7 +115,11 @@ function authorized ({ token, isLoopback }: SideDoorSettings): Guard {
     if (shown !== undefined && timingSafeEqual(digest(shown), expected)) return next()
     if (shown !== undefined) wrong.take(clientAt(c), now)
     c.header('WWW-Authenticate', 'Bearer')
-    throw new Refusal(401, 'Unauthorized', shown === undefined ? 'a token is needed: Authorization: Bearer …' : 'the token is wrong')
+    throw new Refusal(
+      401,
+      'Unauthorized',
+      shown === undefined ? 'a token is needed: Authorization: Bearer …' : 'the token is wrong'
+    )
   }
 }
 
@@ -153,13 +182,22 @@ class RateLimit {
   }
 }
 
-/** Returns the name under which a limit counts a client: its address, or for IPv6 its /64, because a client can use any address within that. */
+/**
+ * Returns the name under which a limit counts a client: its address, or for IPv6 its /64, because a client can use any
+ * address within that.
+ */
 function clientOf (address: string | undefined): string {
   const plain = (address ?? '').replace(/^::ffff:(?=\d+\.)/, '')
   if (!isIPv6(plain)) return plain
   const [head = '', tail] = plain.split('::')
   const front = head === '' ? [] : head.split(':')
   const back = tail === undefined || tail === '' ? [] : tail.split(':')
-  const groups = tail === undefined ? front : [...front, ...Array<string>(Math.max(0, 8 - front.length - back.length)).fill('0'), ...back]
-  return groups.slice(0, 4).map(group => parseInt(group, 16).toString(16)).join(':')
+  const groups =
+    tail === undefined
+      ? front
+      : [...front, ...Array<string>(Math.max(0, 8 - front.length - back.length)).fill('0'), ...back]
+  return groups
+    .slice(0, 4)
+    .map(group => parseInt(group, 16).toString(16))
+    .join(':')
 }

@@ -1,4 +1,5 @@
-// Merges the events that each member saw into one history of the cluster. So all pages say the same, even that of a member that has just started.
+// Merges the events that each member saw into one history of the cluster. So all pages say the same, even that of a
+// member that has just started.
 
 import type { News } from '../../rpc/wire/figures.js'
 
@@ -34,13 +35,24 @@ const DEPLOY_LEAST = 2
 /** More joins than this, or more leaves, are merged into one mark. */
 const MOST_LINES = 3
 
-interface Event { readonly at: number, readonly kind: News['events'][number]['kind'], readonly name: string, readonly id: string }
+interface Event {
+  readonly at: number
+  readonly kind: News['events'][number]['kind']
+  readonly name: string
+  readonly id: string
+}
 
 /** @param present - the names of the present members, by id @returns the marks with the latest first */
-export function happenings (told: readonly ToldNews[], present: ReadonlyMap<string, string>): { marks: Mark[], missing: Missing[], dismissed: Set<string> } {
-  const events = told.flatMap(({ news, at }) => news.events.map(({ ago, ...event }): Event => ({ ...event, at: at - ago }))).sort((a, b) => a.at - b.at)
+export function happenings (
+  told: readonly ToldNews[],
+  present: ReadonlyMap<string, string>
+): { marks: Mark[]; missing: Missing[]; dismissed: Set<string> } {
+  const events = told
+    .flatMap(({ news, at }) => news.events.map(({ ago, ...event }): Event => ({ ...event, at: at - ago })))
+    .sort((a, b) => a.at - b.at)
   // a member that missed another's goodbye reports it as dead
-  const hasLeft = (id: string, at: number): boolean => events.findLast(event => event.id === id && event.kind !== 'fail' && event.at <= at + SAME)?.kind === 'leave'
+  const hasLeft = (id: string, at: number): boolean =>
+    events.findLast(event => event.id === id && event.kind !== 'fail' && event.at <= at + SAME)?.kind === 'leave'
   const latest = new Map<string, number>()
   const once = events.filter(({ kind, id, at }) => {
     if (kind === 'fail' && hasLeft(id, at)) return false
@@ -53,7 +65,9 @@ export function happenings (told: readonly ToldNews[], present: ReadonlyMap<stri
   const missing = new Map<string, Missing>()
   for (const { news, at } of told) {
     for (const { name, id, ago } of news.missing) {
-      if (!names.has(name) && !present.has(id) && !dismissed.has(id) && !missing.has(id) && !hasLeft(id, at - ago)) missing.set(id, { name, id, at: at - ago })
+      if (!names.has(name) && !present.has(id) && !dismissed.has(id) && !missing.has(id) && !hasLeft(id, at - ago)) {
+        missing.set(id, { name, id, at: at - ago })
+      }
     }
   }
   return { marks: withDeploys(once).reverse(), missing: [...missing.values()].sort((a, b) => a.at - b.at), dismissed }
@@ -66,9 +80,14 @@ function withDeploys (events: readonly Event[]): Mark[] {
   const end = (): void => {
     const [first] = row
     const last = row.at(-1)
-    const count = Math.min(...(['leave', 'join'] as const).map(kind => row.filter(event => event.kind === kind).length))
-    if (first !== undefined && last !== undefined && count >= DEPLOY_LEAST) marks.push({ at: last.at, kind: 'deploy', name: '', since: first.at, count })
-    else for (const kind of ['leave', 'join'] as const) marks.push(...together(row.filter(event => event.kind === kind)))
+    const count = Math.min(
+      ...(['leave', 'join'] as const).map(kind => row.filter(event => event.kind === kind).length)
+    )
+    if (first !== undefined && last !== undefined && count >= DEPLOY_LEAST) {
+      marks.push({ at: last.at, kind: 'deploy', name: '', since: first.at, count })
+    } else {
+      for (const kind of ['leave', 'join'] as const) marks.push(...together(row.filter(event => event.kind === kind)))
+    }
     row = []
   }
   for (const event of events) {
@@ -86,7 +105,9 @@ function withDeploys (events: readonly Event[]): Mark[] {
 /** Merges many joins, or many leaves, into one mark. */
 function together (events: readonly Event[]): Mark[] {
   const last = events.at(-1)
-  return last === undefined || events.length <= MOST_LINES ? events.map(markOf) : [{ ...markOf(last), name: `${events.length} members` }]
+  return last === undefined || events.length <= MOST_LINES
+    ? events.map(markOf)
+    : [{ ...markOf(last), name: `${events.length} members` }]
 }
 
 function markOf ({ at, kind, name }: Event): Mark {

@@ -1,4 +1,5 @@
-// Keeps ten minutes of a cluster's rates: one sample a second since watching began, and before that one per ten seconds, from the members' own notes.
+// Keeps ten minutes of a cluster's rates: one sample a second since watching began, and before that one per ten
+// seconds, from the members' own notes.
 
 import { NOTHING, Sum, totalOf } from '../../observability/rates.js'
 import type { Rates, Totals } from '../../observability/rates.js'
@@ -38,7 +39,10 @@ export class History {
     if (this.#curves.has(id)) return
     const curve: Curve = Array<number | null>(STEPS).fill(null)
     this.#curves.set(id, curve)
-    const notes: Array<Totals & { ago: number, cached: number, waits: WaitCounts }> = [...figures.past.map(({ unreached, ...note }) => ({ ...note, peerErrors: unreached })), { ...totalOf(figures), ago: 0, cached: figures.process.cached, waits: figures.waits }]
+    const notes: Array<Totals & { ago: number; cached: number; waits: WaitCounts }> = [
+      ...figures.past.map(({ unreached, ...note }) => ({ ...note, peerErrors: unreached })),
+      { ...totalOf(figures), ago: 0, cached: figures.process.cached, waits: figures.waits }
+    ]
     for (const [i, to] of notes.entries()) {
       const from = notes[i - 1]
       if (from === undefined || from.ago - to.ago < 1) continue
@@ -61,7 +65,11 @@ export class History {
       const seconds = before === undefined ? 0 : (figures.process.uptime - before.process.uptime) / 1_000
       if (before === undefined || seconds <= 0) continue
       const [from, to] = [totalOf(before), totalOf(figures)]
-      sum.add({ ...from, waits: before.waits }, { ...to, waits: figures.waits, cached: figures.process.cached }, seconds)
+      sum.add(
+        { ...from, waits: before.waits },
+        { ...to, waits: figures.waits, cached: figures.process.cached },
+        seconds
+      )
       const growing = this.#growing.get(id) ?? { sum: 0, seconds: 0 }
       this.#growing.set(id, growing)
       growing.sum += Math.max(0, to.gets - from.gets) / seconds
@@ -91,19 +99,33 @@ export class History {
   /** Returns all samples as columns, the oldest first. */
   columns (): HistoryColumns {
     const now = this.#samples.at(-1)?.at ?? this.#openedAt
-    const past = this.#past.map((sum, step) => ({ at: this.#openedAt - SPAN + (step + 1) * STEP, ...sum.done(), isEmpty: sum.isEmpty }))
-    const all = [...past.filter(({ at, isEmpty }) => !isEmpty && at >= now - SPAN && at < (this.#samples[0]?.at ?? Infinity)), ...this.#samples]
+    const past = this.#past.map((sum, step) => ({
+      at: this.#openedAt - SPAN + (step + 1) * STEP,
+      ...sum.done(),
+      isEmpty: sum.isEmpty
+    }))
+    const all = [
+      ...past.filter(({ at, isEmpty }) => !isEmpty && at >= now - SPAN && at < (this.#samples[0]?.at ?? Infinity)),
+      ...this.#samples
+    ]
     return columnsOf(all)
   }
 
-  /** Returns how many more loads ran between two times than the rate of the two minutes before predicts; undefined = not known. Times are as Date.now(). */
+  /**
+   * Returns how many more loads ran between two times than the rate of the two minutes before predicts; undefined = not
+   * known. Times are as Date.now().
+   */
   extraLoads (from: number, to: number): number | undefined {
     const { at, loads } = this.columns()
     const before = loads.filter((_, i) => (at[i] ?? 0) >= from - COMPARED && (at[i] ?? 0) < from).map(Number)
     if (before.length === 0) return undefined
     const usual = before.reduce((sum, rate) => sum + rate, 0) / before.length
     let extra = 0
-    for (const [i, time] of at.entries()) if (time !== null && time >= from && time <= to) extra += (Number(loads[i]) - usual) * (time - (at[i - 1] ?? time)) / 1_000
+    for (const [i, time] of at.entries()) {
+      if (time !== null && time >= from && time <= to) {
+        extra += ((Number(loads[i]) - usual) * (time - (at[i - 1] ?? time))) / 1_000
+      }
+    }
     return Math.max(0, Math.round(extra))
   }
 
@@ -114,7 +136,17 @@ export class History {
 
 export function columnsOf (samples: ReadonlyArray<Rates & { at: number }>): HistoryColumns {
   const column = (name: keyof Rates | 'at'): Array<number | null> => samples.map(sample => rounded(sample[name]))
-  return { at: column('at'), gets: column('gets'), hits: column('hits'), loads: column('loads'), loadErrors: column('loadErrors'), peerErrors: column('peerErrors'), cached: column('cached'), median: column('median'), p99: column('p99') }
+  return {
+    at: column('at'),
+    gets: column('gets'),
+    hits: column('hits'),
+    loads: column('loads'),
+    loadErrors: column('loadErrors'),
+    peerErrors: column('peerErrors'),
+    cached: column('cached'),
+    median: column('median'),
+    p99: column('p99')
+  }
 }
 
 /** Rounds to three digits, or to a whole number from 100 on: a curve shows no more. */

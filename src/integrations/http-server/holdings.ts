@@ -24,9 +24,18 @@ export function holdingsOf (told: readonly ToldNews[], now: number): Holdings {
         beginnings.set(`${group}\0${beginning}`, { ...known, bytes: known.bytes + bytes, items: known.items + items })
       }
       for (const { key, bytes } of of.largest) largest.set(`${group}\0${key}`, { group, key, bytes })
-      for (const { key, ms, ago } of of.slow) if (ms > (slow.get(`${group}\0${key}`)?.ms ?? 0)) slow.set(`${group}\0${key}`, { group, key, ms, at: Math.min(now, at - ago) })
+      for (const { key, ms, ago } of of.slow) {
+        if (ms > (slow.get(`${group}\0${key}`)?.ms ?? 0)) {
+          slow.set(`${group}\0${key}`, { group, key, ms, at: Math.min(now, at - ago) })
+        }
+      }
     }
   }
-  const heaviest = <T extends { bytes: number }>(all: ReadonlyMap<string, T>): T[] => [...all.values()].sort((a, b) => b.bytes - a.bytes).slice(0, MOST)
-  return { beginnings: heaviest(beginnings), largest: heaviest(largest), slow: [...slow.values()].sort((a, b) => b.ms - a.ms).slice(0, MOST) }
+  const heaviest = <T extends { bytes: number }>(all: ReadonlyMap<string, T>): T[] =>
+    [...all.values()].sort((a, b) => b.bytes - a.bytes).slice(0, MOST)
+  return {
+    beginnings: heaviest(beginnings),
+    largest: heaviest(largest),
+    slow: [...slow.values()].sort((a, b) => b.ms - a.ms).slice(0, MOST)
+  }
 }

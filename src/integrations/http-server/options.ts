@@ -4,18 +4,33 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { checkTemplate } from './origin.js'
 import { DEFAULT_MAX_BYTES, MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
 import { show } from '../../api/errors.js'
-import { booleanOption, durationOption, functionOption, lifetimeOption, nameOption, numberOption, objectOption, optionsObject, refuse, sizeOption } from '../../api/validation.js'
+import {
+  booleanOption,
+  durationOption,
+  functionOption,
+  lifetimeOption,
+  nameOption,
+  numberOption,
+  objectOption,
+  optionsObject,
+  refuse,
+  sizeOption
+} from '../../api/validation.js'
 import type { Lifetimes } from './freshness.js'
 import type { Duration, Group, Size } from '../../api/types/group.js'
 import type { Groupcache } from '../../api/types/groupcache.js'
 
 /** One group that is served. Every member has to serve it alike. */
 export interface SideDoorGroup {
-  /** The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain `{group}`. @default none: the group has only what clients put */
+  /**
+   * The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain
+   * `{group}`.
+   * @default none: the group has only what clients put
+   */
   origin?: string | undefined
   /**
-   * Milliseconds to keep an answer that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of the time since its
-   * `Last-Modified`, or two seconds without that header. @default 60_000
+   * Milliseconds to keep an answer that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of the
+   * time since its `Last-Modified`, or two seconds without that header. @default 60_000
    */
   ttl?: Duration | undefined
   /** As `ttl`, for answers with status 404 or 410. @default 10_000 */
@@ -33,25 +48,42 @@ export interface SideDoorGroup {
 export interface SideDoorOptions {
   /** The member that gets the side door. */
   cache: Groupcache
-  /** The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values. @default { default: {} } */
+  /**
+   * The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values.
+   * @default { default: {} }
+   */
   groups?: Record<string, SideDoorGroup | Group<unknown, unknown>> | undefined
   /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
   host?: string | undefined
   /** 0 = any free port. @default 4580 */
   port?: number | undefined
-  /** Clients must send this token (`Authorization: Bearer …`) to change anything, and also to read unless `host` is loopback. At least 16 characters. @default none */
+  /**
+   * Clients must send this token (`Authorization: Bearer …`) to change anything, and also to read unless `host` is
+   * loopback. At least 16 characters.
+   * @default none
+   */
   token?: string
-  /** The names that a request's `Host` may have, besides those of loopback. If `host` is not loopback, IP addresses are allowed too, and an empty list allows any name. @default [] */
+  /**
+   * The names that a request's `Host` may have, besides those of loopback. If `host` is not loopback, IP addresses are
+   * allowed too, and an empty list allows any name.
+   * @default []
+   */
   allowedHosts?: readonly string[] | undefined
-  /** The largest body that is kept, in bytes. A larger PUT is refused; a larger answer of an origin is only passed on. @default 16 MiB */
+  /**
+   * The largest body that is kept, in bytes. A larger PUT is refused; a larger answer of an origin is only passed on.
+   * @default 16 MiB
+   */
   maxBodyBytes?: Size | undefined
   /** Requests per second from one client address; further requests get 429. @default 10_000 */
   rateLimit?: number | undefined
-  /** Milliseconds that a get or a batch of them may take; changes take as long as members need to confirm them. @default 60_000 */
+  /**
+   * Milliseconds that a get or a batch of them may take; changes take as long as members need to confirm them.
+   * @default 60_000
+   */
   timeout?: Duration | undefined
   /**
-   * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front (usually 60 s), which answers 502
-   * if the door closes a connection just as a request comes. @default 75_000
+   * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front
+   * (usually 60 s), which answers 502 if the door closes a connection just as a request comes. @default 75_000
    */
   keepAliveTimeout?: Duration | undefined
   /** Whether the page shows the beginning of the value when somebody looks up a key. @default false */
@@ -86,8 +118,29 @@ const DEFAULT_PORT = 4580
 /** A random token of this many characters cannot be guessed at WRONG_TOKENS tries a second; see guard.ts. */
 const MIN_TOKEN_LENGTH = 16
 const MiB = 1024 * 1024
-const KNOWN = ['cache', 'groups', 'host', 'port', 'token', 'allowedHosts', 'maxBodyBytes', 'rateLimit', 'timeout', 'keepAliveTimeout', 'showValues', 'metrics'] as const satisfies ReadonlyArray<keyof SideDoorOptions>
-const KNOWN_OF_GROUP = ['origin', 'ttl', 'negativeTtl', 'staleWhileRevalidate', 'staleIfError', 'timeout', 'maxBytes'] as const satisfies ReadonlyArray<keyof SideDoorGroup>
+const KNOWN = [
+  'cache',
+  'groups',
+  'host',
+  'port',
+  'token',
+  'allowedHosts',
+  'maxBodyBytes',
+  'rateLimit',
+  'timeout',
+  'keepAliveTimeout',
+  'showValues',
+  'metrics'
+] as const satisfies ReadonlyArray<keyof SideDoorOptions>
+const KNOWN_OF_GROUP = [
+  'origin',
+  'ttl',
+  'negativeTtl',
+  'staleWhileRevalidate',
+  'staleIfError',
+  'timeout',
+  'maxBytes'
+] as const satisfies ReadonlyArray<keyof SideDoorGroup>
 
 /** @throws InvalidParametersError naming the option, what was expected and what came */
 export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
@@ -96,7 +149,9 @@ export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
   const host = hostOption(known.host)
   const token = tokenOption(known.token)
   if (!isLoopbackHost(host) && token === undefined) {
-    throw new InvalidParametersError(`token: expected a token, because ${host} is not loopback: whoever can reach it could read and change what is cached`)
+    throw new InvalidParametersError(
+      `token: expected a token, because ${host} is not loopback: whoever can reach it could read and change what is cached`
+    )
   }
   return {
     cache: known.cache,
@@ -137,7 +192,9 @@ function tokenOption (token: unknown): string | undefined {
   if (token === undefined) return undefined
   // RFC 6750 §2.1, so that the token fits in a header. The error does not show the token, which is secret
   if (typeof token !== 'string' || token.length < MIN_TOKEN_LENGTH || !/^[\w.~+/-]+=*$/.test(token)) {
-    throw new InvalidParametersError(`token: expected at least ${MIN_TOKEN_LENGTH} letters, digits and -._~+/, such as what openssl rand -hex 32 makes`)
+    throw new InvalidParametersError(
+      `token: expected at least ${MIN_TOKEN_LENGTH} letters, digits and -._~+/, such as what openssl rand -hex 32 makes`
+    )
   }
   return token
 }
@@ -153,11 +210,20 @@ function hostsOption (hosts: unknown): ReadonlySet<string> {
 function groupsOption (groups: unknown): SideDoorSettings['groups'] {
   const entries = Object.entries(groups === undefined ? { default: {} } : objectOption('groups', groups))
   if (entries.length === 0) throw new InvalidParametersError('groups: expected at least one group, got none')
-  return new Map(entries.map(([name, options]) => [nameOption('group name', name), isGroup(options) ? { group: options } : groupOption(`group ${show(name)}`, options)]))
+  return new Map(
+    entries.map(([name, options]) => [
+      nameOption('group name', name),
+      isGroup(options) ? { group: options } : groupOption(`group ${show(name)}`, options)
+    ])
+  )
 }
 
 function isGroup (options: unknown): options is Group<unknown> {
-  return options !== null && typeof options === 'object' && ['get', 'remove', 'locate'].every(name => typeof (options as Record<string, unknown>)[name] === 'function')
+  return (
+    options !== null &&
+    typeof options === 'object' &&
+    ['get', 'remove', 'locate'].every(name => typeof (options as Record<string, unknown>)[name] === 'function')
+  )
 }
 
 function ttlOption (what: string, value: unknown, fallback: number): number | 'heuristic' {

@@ -1,4 +1,5 @@
-// Talks to an HTTP origin: builds the URL for a key, sends the request, and streams the body to a client and to the cache.
+// Talks to an HTTP origin: builds the URL for a key, sends the request, and streams the body to a client and to the
+// cache.
 
 import { TimeoutError } from '@libp2p/interface'
 import { once } from 'node:events'
@@ -27,7 +28,11 @@ const SAFE = ['GET', 'HEAD', 'OPTIONS']
 /** Errors of a connection that the other end has closed. */
 const CLOSED = ['ECONNRESET', 'EPIPE']
 /** The transfer codings that compress (RFC 9112 §7.2). */
-const DECODERS = new Map<string, () => Transform>([['gzip', createGunzip], ['x-gzip', createGunzip], ['deflate', createInflate]])
+const DECODERS = new Map<string, () => Transform>([
+  ['gzip', createGunzip],
+  ['x-gzip', createGunzip],
+  ['deflate', createInflate]
+])
 
 /** @throws InvalidParametersError */
 export function checkTemplate (template: unknown): asserts template is string {
@@ -35,14 +40,18 @@ export function checkTemplate (template: unknown): asserts template is string {
   const url = URL.canParse(example) ? new URL(example) : undefined
   const isFixed = typeof template === 'string' && /^https?:\/\/[^/{}]+\//.test(template)
   if (url === undefined || !isFixed || /[{}#]/.test(example) || url.username !== '') {
-    refuse('origin', 'a URL such as http://127.0.0.1:8000/items/{key}, with {key} or {+key}, and at will {group}, behind its host', template)
+    refuse(
+      'origin',
+      'a URL such as http://127.0.0.1:8000/items/{key}, with {key} or {+key}, and at will {group}, behind its host',
+      template
+    )
   }
 }
 
 /**
- * The URLs of a group's keys, as `http://127.0.0.1:8000/items/{key}`; `{group}` stands for the group's name. Both are percent-encoded, slashes
- * too. `{+key}` is the key as a path, and a query, of the origin (RFC 6570 §3.2.3): its slashes, `?`, `&`, `=` and percent-encoded bytes stay.
- * A # is encoded, because the text after it would not be sent.
+ * The URLs of a group's keys, as `http://127.0.0.1:8000/items/{key}`; `{group}` stands for the group's name. Both are
+ * percent-encoded, slashes too. `{+key}` is the key as a path, and a query, of the origin (RFC 6570 §3.2.3): its
+ * slashes, `?`, `&`, `=` and percent-encoded bytes stay. A # is encoded, because the text after it would not be sent.
  */
 export class OriginUrls {
   /** Whether keys may have queries of the origin in them. */
@@ -67,17 +76,24 @@ export class OriginUrls {
     })
     // percent-encoding does not change a key `..`, and some origins take encoded slashes for slashes
     const path = url.split('?', 1)[0] ?? ''
-    if (path.split(SLASH).some(segment => DOTS.test(segment))) throw new Error('the key would lead to another path of the origin')
+    if (path.split(SLASH).some(segment => DOTS.test(segment))) {
+      throw new Error('the key would lead to another path of the origin')
+    }
     return url
   }
 
-  /** Rewrites an origin's redirect to the side door's path for the same place. A redirect to another place keeps its target. */
+  /**
+   * Rewrites an origin's redirect to the side door's path for the same place. A redirect to another place keeps its
+   * target.
+   */
   redirected (location: string, key: string): string {
     const base = this.of(key)
     const text = textOf(location)
     if (!URL.canParse(text, base)) return location
     const target = new URL(text, base)
-    const [before = '', after = ''] = this.#template.replaceAll('{group}', encodeURIComponent(this.#group)).split(/\{\+?key\}/)
+    const [before = '', after = ''] = this.#template
+      .replaceAll('{group}', encodeURIComponent(this.#group))
+      .split(/\{\+?key\}/)
     const start = new URL(before).href
     const { hash } = target
     const [url = ''] = target.href.split('#', 1)
@@ -85,11 +101,15 @@ export class OriginUrls {
     const place = url.slice(start.length, url.length - after.length)
     if (!this.hasPaths && /[/?]/.test(place)) return target.href
     const [path = '', ...query] = place.split('?')
-    // the door decodes a path once: `{key}` encodes all of the key again, but `{+key}` needs its escapes in the key itself
+    // the door decodes a path once: `{key}` encodes all of the key again, but `{+key}` needs its escapes in the key
+    // itself
     return `/v1/${encodeURIComponent(this.#group)}/${this.hasPaths ? path.replaceAll(RESERVED_TRIPLET, '%25') : path}${query.length === 0 ? '' : `%3F${query.join('?').replaceAll('%', '%25')}`}${hash}`
   }
 
-  /** The key that a URL of the origin stands for, if it is one of this group's. @param key - the key whose answer names the URL */
+  /**
+   * The key that a URL of the origin stands for, if it is one of this group's.
+   * @param key - the key whose answer names the URL
+   */
   keyOf (location: string, key: string): string | undefined {
     const [path = ''] = this.redirected(location, key).split('#', 1)
     const start = `/v1/${encodeURIComponent(this.#group)}/`
@@ -133,43 +153,77 @@ export async function askOrigin (url: string, request: OriginRequest): Promise<O
     return await askOnce(url, request)
   } catch (err) {
     // the origin closed the connection just as it was used again, and may have closed the others that are kept, too
-    if ((err as { wasReused?: boolean }).wasReused !== true || request.signal.aborted || !SAFE.includes(request.method)) throw err
+    if (
+      (err as { wasReused?: boolean }).wasReused !== true ||
+      request.signal.aborted ||
+      !SAFE.includes(request.method)
+    ) { throw err }
     return askOnce(url, request, false)
   }
 }
 
-async function askOnce (url: string, { method, headers, body, timeout, signal, onInterim }: OriginRequest, mayReuse = true): Promise<OriginAnswer> {
+async function askOnce (
+  url: string,
+  { method, headers, body, timeout, signal, onInterim }: OriginRequest,
+  mayReuse = true
+): Promise<OriginAnswer> {
   const isSecure = url.startsWith('https:')
-  const request = (isSecure ? httpsRequest : httpRequest)(url, { method, headers, signal, agent: mayReuse && (isSecure ? https : http), maxHeaderSize: MAX_HEADER_BYTES })
+  const request = (isSecure ? httpsRequest : httpRequest)(url, {
+    method,
+    headers,
+    signal,
+    agent: mayReuse && (isSecure ? https : http),
+    maxHeaderSize: MAX_HEADER_BYTES
+  })
   let response: IncomingMessage | undefined
   // a client that reads slowly is no silence of the origin
-  endAtSilence(request, timeout, () => response !== undefined && (response.complete || response.readableLength >= response.readableHighWaterMark))
+  endAtSilence(
+    request,
+    timeout,
+    () => response !== undefined && (response.complete || response.readableLength >= response.readableHighWaterMark)
+  )
   request.once('upgrade', (_response, socket) => {
     socket.destroy()
     request.emit('error', new Error('expected an answer of HTTP, and the origin went over to another protocol'))
   })
-  // an error before the response rejects below, and one after its end matters to nobody. In between it has to reach the reader: Node would take
-  // a body without a length for complete, however its connection ends
+  // an error before the response rejects below, and one after its end matters to nobody. In between it has to reach the
+  // reader: Node would take a body without a length for complete, however its connection ends
   request.on('error', err => { if (response?.complete === false) response.destroy(err) })
   request.on('information', ({ statusCode, headers }) => { onInterim?.(statusCode, headers as Fields) })
-  // Node states no length for methods that seldom have a body, such as OPTIONS: the origin would read the body as the next request
+  // Node states no length for methods that seldom have a body, such as OPTIONS: the origin would read the body as the
+  // next request
   if (body !== undefined && body.byteLength > 0) request.setHeader('content-length', body.byteLength)
   request.end(body)
   try {
     [response] = await once(request, 'response') as [IncomingMessage]
   } catch (err) {
-    throw Object.assign(err as Error, { wasReused: request.reusedSocket && CLOSED.includes((err as NodeJS.ErrnoException).code ?? '') })
+    throw Object.assign(err as Error, {
+      wasReused: request.reusedSocket && CLOSED.includes((err as NodeJS.ErrnoException).code ?? '')
+    })
   }
   const status = response.statusCode ?? 0
   const isEmpty = method === 'HEAD' || BODILESS.includes(status)
-  // drains an empty response, so that its connection is kept for the next request; destroying it would close the connection
+  // drains an empty response, so that its connection is kept for the next request; destroying it would close the
+  // connection
   if (isEmpty) response.resume()
-  return { status, httpVersion: response.httpVersion, headers: headersOf(response.rawHeaders), body: isEmpty ? Readable.from([]) : contentOf(response) }
+  return {
+    status,
+    httpVersion: response.httpVersion,
+    headers: headersOf(response.rawHeaders),
+    body: isEmpty ? Readable.from([]) : contentOf(response)
+  }
 }
 
-/** Undoes the transfer codings, of which Node undoes only `chunked`: `Transfer-Encoding` is not passed on, so no client could. Stops at an unknown one. */
+/**
+ * Undoes the transfer codings, of which Node undoes only `chunked`: `Transfer-Encoding` is not passed on, so no client
+ * could. Stops at an unknown one.
+ */
 function contentOf (response: IncomingMessage): Readable {
-  const codings = (response.headers['transfer-encoding'] ?? '').toLowerCase().split(',').map(name => name.trim()).filter(name => name !== 'chunked')
+  const codings = (response.headers['transfer-encoding'] ?? '')
+    .toLowerCase()
+    .split(',')
+    .map(name => name.trim())
+    .filter(name => name !== 'chunked')
   let body: Readable = response
   for (const coding of codings.reverse()) {
     const decoder = DECODERS.get(coding)?.()
@@ -179,7 +233,11 @@ function contentOf (response: IncomingMessage): Readable {
   return body
 }
 
-/** Fails a request whose origin is silent. Node's `request.setTimeout()` starts only once connected, and fires only once. @param isHeldUp - the origin cannot send, because nobody reads */
+/**
+ * Fails a request whose origin is silent. Node's `request.setTimeout()` starts only once connected, and fires only
+ * once.
+ * @param isHeldUp - the origin cannot send, because nobody reads
+ */
 function endAtSilence (request: ClientRequest, timeout: number, isHeldUp: () => boolean): void {
   request.once('socket', socket => {
     let wasHeldUp = false
@@ -207,10 +265,14 @@ export interface BodyStream {
   return? (): unknown
 }
 
-/** Wraps a source as the body of a response. @param onBreak - called when the source breaks off, so that the client does not take a part for the whole */
+/**
+ * Wraps a source as the body of a response.
+ * @param onBreak - called when the source breaks off, so that the client does not take a part for the whole
+ */
 export function streamOf (source: BodyStream, onBreak: () => void): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({
-    // an empty first chunk makes Node write the headers as bytes; it would encode headers sent before any chunk as UTF-8
+    // an empty first chunk makes Node write the headers as bytes; it would encode headers sent before any chunk as
+    // UTF-8
     start (controller) { controller.enqueue(new Uint8Array(0)) },
     async pull (controller) {
       try {
@@ -227,8 +289,8 @@ export function streamOf (source: BodyStream, onBreak: () => void): ReadableStre
 }
 
 /**
- * A body that is read twice: by the client, as it comes, and by the cache, once it is complete. A body that is too large for the cache goes
- * to the client alone, as fast as the client reads.
+ * A body that is read twice: by the client, as it comes, and by the cache, once it is complete. A body that is too
+ * large for the cache goes to the client alone, as fast as the client reads.
  */
 export class Spool implements BodyStream {
   /** The whole body; undefined if it exceeds `maxBytes`. Rejects when the origin breaks off. */
@@ -249,7 +311,11 @@ export class Spool implements BodyStream {
   }
 
   async next (): Promise<IteratorResult<Uint8Array, unknown>> {
-    while (this.#isKept && this.#at === this.#parts.length && this.#end === undefined) await new Promise<void>(resolve => { this.#wake = resolve })
+    while (this.#isKept && this.#at === this.#parts.length && this.#end === undefined) {
+      await new Promise<void>(resolve => {
+        this.#wake = resolve
+      })
+    }
     const value = this.#parts[this.#at]
     if (value === undefined) {
       if (this.#end === undefined) return this.#source.next()
@@ -294,7 +360,10 @@ export class Spool implements BodyStream {
 }
 
 /** Reads a whole body. @returns undefined when it is longer than `most`, or takes longer: then its source is ended */
-export async function readWhole (source: BodyStream, most: { bytes: number, ms: number }): Promise<Uint8Array | undefined> {
+export async function readWhole (
+  source: BodyStream,
+  most: { bytes: number; ms: number }
+): Promise<Uint8Array | undefined> {
   const parts: Uint8Array[] = []
   let length = 0
   const timeout = setTimeout(() => { length = Infinity; void source.return?.() }, most.ms)

@@ -14,7 +14,9 @@ export function pageOf (door: string, addresses: readonly string[], own: readonl
   const [, host = '', port = ''] = /^(.+):(\d+)$/.exec(door) ?? []
   if (host === '') return null
   const hosts = hostsOf(addresses)
-  if (isLoopbackHost(host)) return hosts.some(each => isLoopbackHost(each) || hostsOf(own).includes(each)) ? urlOf(host, port) : null
+  if (isLoopbackHost(host)) {
+    return hosts.some(each => isLoopbackHost(each) || hostsOf(own).includes(each)) ? urlOf(host, port) : null
+  }
   if (host !== '0.0.0.0' && host !== '::' && host !== '[::]') return urlOf(host, port)
   const reached = hosts.find(each => !isLoopbackHost(each)) ?? hosts[0]
   return reached === undefined ? null : urlOf(reached, port)

@@ -1,8 +1,8 @@
-// Passes a client's request on to the owner of its key. The member asks the owner through a special group, whose keys are
-// questions, and whose loader answers them at the owner. Nothing is kept in that group.
+// Passes a client's request on to the owner of its key. The member asks the owner through a special group, whose keys
+// are questions, and whose loader answers them at the owner. Nothing is kept in that group.
 //
-//   client ──► this member ──► the owner of the key: joins a request to the origin that is under way, or makes one with the client's headers
-//                         ◄── the answer, for this client alone; or: the group has it now
+//   client ──► this member ──► the owner of the key: joins a request to the origin that is under way, or makes one with
+//   the client's headers ◄── the answer, for this client alone; or: the group has it now
 
 import { bytes } from '../../store/codec/built-in.js'
 import { MAX_KEY_BYTES, RELAY_GROUP, TURNS_GROUP } from '../../util/constants.js'
@@ -38,7 +38,10 @@ export function relayOf (cache: Groupcache): OwnerRelay {
 
 const turns = new WeakMap<Groupcache, Group<unknown>>()
 
-/** Returns a group that keeps nothing and serves as a cluster-wide lock. A conditional change claims a key in it, and other conditional changes of that key wait. */
+/**
+ * Returns a group that keeps nothing and serves as a cluster-wide lock. A conditional change claims a key in it, and
+ * other conditional changes of that key wait.
+ */
 export function turnsOf (cache: Groupcache): Group<unknown> {
   const group = turns.get(cache) ?? cache.group(TURNS_GROUP)
   turns.set(cache, group)
@@ -60,7 +63,15 @@ export class OwnerRelay {
       loadLocallyOnLoadError: false,
       load: (question, { signal, setTtl }) => {
         setTtl(0)
-        const [, , name, key, method, headers, timeout] = JSON.parse(question) as [number, string, string, string, string, Fields, number]
+        const [, , name, key, method, headers, timeout] = JSON.parse(question) as [
+          number,
+          string,
+          string,
+          string,
+          string,
+          Fields,
+          number
+        ]
         const served = this.#served.get(name)
         if (served === undefined) throw new Error(`no door here serves the group ${JSON.stringify(name)}`)
         return served.answer({ key, method, headers, timeout }, signal)
@@ -73,7 +84,11 @@ export class OwnerRelay {
   }
 
   /** Asks the owner of a key. @returns undefined when the question is too long for that */
-  async ask (group: Group<Uint8Array>, { key, method, headers, timeout }: RelayedRequest, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  async ask (
+    group: Group<Uint8Array>,
+    { key, method, headers, timeout }: RelayedRequest,
+    signal: AbortSignal
+  ): Promise<Uint8Array | undefined> {
     const owner = group.owner(key).peerId
     // makes each question different, so that no two clients share an answer
     const id = `${this.#cache.peerId.toString()}/${this.#asked++}`

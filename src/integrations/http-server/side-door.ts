@@ -40,11 +40,14 @@ export interface SideDoor {
 /** Milliseconds that `close` waits for requests under way, and between two looks at whether any are left. */
 const MAX_CLOSING = 5_000
 const CLOSING_LOOK = 20
-/** Keys and tokens that go into a URL are up to three times as long there; Node's own limit for all headers is 16 KiB. */
+/**
+ * Keys and tokens that go into a URL are up to three times as long there; Node's own limit for all headers is 16 KiB.
+ */
 const MAX_HEADER_BYTES = 256 * 1024
 
 /**
- * Opens the side door of a member. Its groups are created on the member, so the member must not have groups of these names yet.
+ * Opens the side door of a member. Its groups are created on the member, so the member must not have groups of these
+ * names yet.
  *
  * @throws InvalidParametersError when an option is wrong, or `host` is not loopback and there is no token
  * @throws DuplicateGroupError when the member has a group of one of the names
@@ -59,7 +62,12 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
     port: settings.port,
     // by default Hono's server replaces the Request and Response of the whole process
     overrideGlobalObjects: false,
-    serverOptions: { keepAliveTimeout: settings.keepAliveTimeout, requestTimeout: settings.timeout, headersTimeout: Math.min(settings.timeout, 10_000), maxHeaderSize: MAX_HEADER_BYTES }
+    serverOptions: {
+      keepAliveTimeout: settings.keepAliveTimeout,
+      requestTimeout: settings.timeout,
+      headersTimeout: Math.min(settings.timeout, 10_000),
+      maxHeaderSize: MAX_HEADER_BYTES
+    }
   }) as Server
   // listens before creating the groups: a member cannot drop a group, and the caller may want to try another port
   await once(server, 'listening')
@@ -92,7 +100,9 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
       // not the HTTP server's own close(), which would cut off answers whose last bytes are on their way
       NetServer.prototype.close.call(server)
       for (const answer of answers) if (!answer.headersSent) answer.setHeader('Connection', 'close')
-      for (const end = performance.now() + MAX_CLOSING; answers.size > 0 && performance.now() < end;) await delay(CLOSING_LOOK)
+      for (const end = performance.now() + MAX_CLOSING; answers.size > 0 && performance.now() < end;) {
+        await delay(CLOSING_LOOK)
+      }
       // ends the server's timer, and the connections on which nothing is under way
       server.close(() => { /* its error: it has stopped listening already */ })
       server.closeAllConnections()
@@ -102,7 +112,10 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
 }
 
 function limitedBody ({ maxBodyBytes }: SideDoorSettings): MiddlewareHandler<DoorEnv> {
-  const limit = bodyLimit({ maxSize: maxBodyBytes, onError: c => refuse(c as DoorContext, 413, 'BodyTooLarge', `a body may have ${maxBodyBytes} bytes`) })
+  const limit = bodyLimit({
+    maxSize: maxBodyBytes,
+    onError: c => refuse(c as DoorContext, 413, 'BodyTooLarge', `a body may have ${maxBodyBytes} bytes`)
+  })
   return async (c, next) => {
     const isChunked = c.req.header('transfer-encoding') !== undefined
     // RFC 9112 §6.3: a request with neither header has no body
@@ -131,7 +144,9 @@ export interface DoorApp {
  */
 export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askOrigin): DoorApp {
   // checks all names before creating any group, because a group cannot be dropped again
-  const taken = [...settings.groups].find(([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name))
+  const taken = [...settings.groups].find(
+    ([name, own]) => !('group' in own) && Object.hasOwn(settings.cache.stats().groups, name)
+  )
   // a store may already have created them for other members
   if (taken !== undefined && !insiderOf({ settings }).isStore) throw new DuplicateGroupError(taken[0])
   const groups = new Map(Array.from(settings.groups, ([name, own]) => [name, serve(name, own, settings, ask)]))
@@ -140,7 +155,11 @@ export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askO
   const watch = new Watch({ settings, groups }, board)
   const streams = new EventStreams()
   return {
-    groups: new Map([...groups].flatMap(([name, { answers }]): Array<[string, Group<Uint8Array>]> => answers === undefined ? [] : [[name, answers]])),
+    groups: new Map(
+      [...groups].flatMap(([name, { answers }]): Array<[string, Group<Uint8Array>]> =>
+        answers === undefined ? [] : [[name, answers]]
+      )
+    ),
     fetch: appOf(door, { board, watch, streams }).fetch,
     close () {
       streams.close()
@@ -150,18 +169,27 @@ export function createDoorApp (settings: SideDoorSettings, ask: AskOrigin = askO
   }
 }
 
-function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Watch, streams: EventStreams }): Hono<DoorEnv> {
+function appOf (
+  door: Door,
+  { board, watch, streams }: { board: Board; watch: Watch; streams: EventStreams }
+): Hono<DoorEnv> {
   const { settings } = door
   const app = new Hono<DoorEnv>()
   app.onError((err, c) => failure(c, err))
-  app.notFound(c => refuse(c, 404, 'NotFound', 'nothing is here; the page at / and docs/side-door.md say what there is'))
-  app.use(secureHeaders({ strictTransportSecurity: false, xFrameOptions: 'DENY', removePoweredBy: false, overwrite: false }))
+  app.notFound(c =>
+    refuse(c, 404, 'NotFound', 'nothing is here; the page at / and docs/side-door.md say what there is')
+  )
+  app.use(
+    secureHeaders({ strictTransportSecurity: false, xFrameOptions: 'DENY', removePoweredBy: false, overwrite: false })
+  )
   app.use(...guards(settings))
   app.use(limitedBody(settings))
 
   servePage(app)
   app.get('/healthz', c => c.json({ status: 'ok' }))
-  app.get('/readyz', c => isReady(door) ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops'))
+  app.get('/readyz', c =>
+    isReady(door) ? c.json({ status: 'ready' }) : refuse(c, 503, 'NotReady', 'the member is not started, or stops')
+  )
   app.get('/metrics', async c => {
     if (settings.metrics === undefined) return refuse(c, 404, 'NoMetrics', 'this side door was given no metrics')
     return c.body(await settings.metrics(), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
@@ -169,13 +197,19 @@ function appOf (door: Door, { board, watch, streams }: { board: Board, watch: Wa
   app.use('/v1/*', async (c, next) => {
     await next()
     // everything but cached values changes from moment to moment
-    if (!c.res.headers.has('cache-control') && !c.res.headers.has('cache-status')) c.res.headers.set('Cache-Control', 'no-store')
+    if (!c.res.headers.has('cache-control') && !c.res.headers.has('cache-status')) {
+      c.res.headers.set('Cache-Control', 'no-store')
+    }
   })
   app.get('/v1/status', c => c.json(board.status()))
   app.get('/v1/members', c => c.json({ members: board.members() }))
   app.delete('/v1/members', c => {
     const [name = '', id = ''] = ['name', 'id'].map(field => c.req.query(field))
-    if (name === '' || [name, id].some(text => Buffer.byteLength(text) > MAX_NAME_BYTES)) throw new InvalidParametersError(`query: expected name=… and id=… of a member that died, each of at most ${MAX_NAME_BYTES} bytes`)
+    if (name === '' || [name, id].some(text => Buffer.byteLength(text) > MAX_NAME_BYTES)) {
+      throw new InvalidParametersError(
+        `query: expected name=… and id=… of a member that died, each of at most ${MAX_NAME_BYTES} bytes`
+      )
+    }
     insiderOf(door).dismiss({ name, id })
     return c.body(null, 204)
   })

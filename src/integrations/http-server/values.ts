@@ -1,5 +1,5 @@
-// The handlers of `/v1`: a request for the value of one key, with its conditions and ranges (RFC 9110 §13 and §14), and operations on several keys.
-// `/v1/{group}:key?key=…` is for keys that no path can hold.
+// The handlers of `/v1`: a request for the value of one key, with its conditions and ranges (RFC 9110 §13 and §14), and
+// operations on several keys. `/v1/{group}:key?key=…` is for keys that no path can hold.
 
 import { createHash } from 'node:crypto'
 import { InvalidParametersError } from '@libp2p/interface'
@@ -31,12 +31,17 @@ const OF_A_BODY = /^content-(?!length|range|security)/
 const OWN = ['GET', 'HEAD', 'PUT', 'DELETE']
 const AGES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-if-error']
 
-/** The key that `/v1/{group}/{key}` names. Group and key are percent-encoded once; the key's slashes, and the query of an origin's path, may stand as they are. */
+/**
+ * The key that `/v1/{group}/{key}` names. Group and key are percent-encoded once; the key's slashes, and the query of
+ * an origin's path, may stand as they are.
+ */
 export function placeInPath (
   door: Door, c: DoorContext, served: Served = servedOf(door, c.req.param('group') ?? '')
 ): RequestedKey {
   const [, query] = /\?(.*)$/.exec(c.req.url) ?? []
-  if (query !== undefined && served.origin?.urls.hasPaths !== true) throw new Refusal(400, 'BadPath', 'a query was given: a ? that belongs to the key is written %3F')
+  if (query !== undefined && served.origin?.urls.hasPaths !== true) {
+    throw new Refusal(400, 'BadPath', 'a query was given: a ? that belongs to the key is written %3F')
+  }
   return { served, key: `${c.req.param('key') ?? ''}${query === undefined ? '' : `?${query}`}` }
 }
 
@@ -47,37 +52,69 @@ export async function getValue (door: Door, c: DoorContext, { served, key }: Req
   return respond(c, { served, key }, wanted, await served.get(key, wanted))
 }
 
-/** Passes on a request that the cache has no part in: clients of an API send those to the same address as their GETs. */
+/**
+ * Passes on a request that the cache has no part in: clients of an API send those to the same address as their GETs.
+ */
 export async function sendToOrigin (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   if (served.origin === undefined) {
     c.header('Allow', OWN.join(', '))
-    throw new Refusal(405, 'MethodNotAllowed', `expected GET, HEAD, PUT or DELETE, got ${c.req.method}: the group has no origin that others could go to`)
+    throw new Refusal(
+      405,
+      'MethodNotAllowed',
+      `expected GET, HEAD, PUT or DELETE, got ${c.req.method}: the group has no origin that others could go to`
+    )
   }
   const wanted = wantedBy(door, c)
   checkLoop(door, served, wanted)
-  return respond(c, { served, key }, wanted, await served.origin.send(key, { ...wanted, body: new Uint8Array(await c.req.arrayBuffer()) }))
+  return respond(
+    c,
+    { served, key },
+    wanted,
+    await served.origin.send(key, { ...wanted, body: new Uint8Array(await c.req.arrayBuffer()) })
+  )
 }
 
 /** @throws Refusal */
 function checkLoop ({ settings }: Door, { origin }: Served, { headers }: Wanted): void {
   const loop = valueOf(headers, 'cdn-loop')
-  if (loop === undefined || origin === undefined || !settings.cache.members.some(({ peerId }) => loop.includes(origin.loopIdOf(peerId)))) return
-  throw new Refusal(508, 'LoopDetected', 'the origin of this group leads back to the group: the one in front needs another --cluster, or another name for its group')
+  if (
+    loop === undefined ||
+    origin === undefined ||
+    !settings.cache.members.some(({ peerId }) => loop.includes(origin.loopIdOf(peerId)))
+  ) { return }
+  throw new Refusal(
+    508,
+    'LoopDetected',
+    'the origin of this group leads back to the group: the one in front needs another --cluster, or another name for its group'
+  )
 }
 
 function respond (c: DoorContext, { served, key }: RequestedKey, wanted: Wanted, answer: ClientAnswer): Response {
   const { status } = answer
   const headers = headersOf(answer)
   const location = valueOf(answer.headers, 'location')
-  if (location !== undefined && served.origin !== undefined) headers.set('location', served.origin.urls.redirected(location, key))
+  if (location !== undefined && served.origin !== undefined) {
+    headers.set('location', served.origin.urls.redirected(location, key))
+  }
   const send = (body: ReadableStream | Uint8Array | null, status: number): Response => {
     if (body === null) endBody(answer)
     // some sites answer with 999, which `Response` refuses; to clients it is a failure as all of 5xx are (RFC 9110 §15)
-    return new Response(body as ReadableStream | Uint8Array<ArrayBuffer> | null, { status: Math.min(status, MAX_STATUS), headers })
+    return new Response(body as ReadableStream | Uint8Array<ArrayBuffer> | null, {
+      status: Math.min(status, MAX_STATUS),
+      headers
+    })
   }
-  if (status === 200 && ['GET', 'HEAD'].includes(wanted.method) && isKnown(wanted.headers, answer.headers, answer.storedAt)) {
+  if (
+    status === 200 &&
+    ['GET', 'HEAD'].includes(wanted.method) &&
+    isKnown(wanted.headers, answer.headers, answer.storedAt)
+  ) {
     // RFC 9110 §15.4.5: a 304 has no body, and so no headers about one
-    for (const name of [...headers.keys()]) if (name.startsWith('content-') && name !== 'content-location' && name !== 'content-security-policy') headers.delete(name)
+    for (const name of [...headers.keys()]) {
+      if (name.startsWith('content-') && name !== 'content-location' && name !== 'content-security-policy') {
+        headers.delete(name)
+      }
+    }
     return send(null, 304)
   }
   // a client would wait for the body that Content-Length announces
@@ -94,7 +131,10 @@ function respond (c: DoorContext, { served, key }: RequestedKey, wanted: Wanted,
   const part = status === 200 ? partOf(wanted.headers, answer.headers, answer.body.byteLength) : undefined
   if (part === undefined) return send(answer.body, status)
   headers.delete('content-length')
-  headers.set('content-range', `bytes ${part === 'none' ? '*' : `${part.start}-${part.end - 1}`}/${answer.body.byteLength}`)
+  headers.set(
+    'content-range',
+    `bytes ${part === 'none' ? '*' : `${part.start}-${part.end - 1}`}/${answer.body.byteLength}`
+  )
   return part === 'none' ? send(null, 416) : send(answer.body.subarray(part.start, part.end), 206)
 }
 
@@ -106,13 +146,43 @@ export async function putValue (door: Door, c: DoorContext, { served, key }: Req
   const request = endToEnd(c.req.raw.headers)
   const { directives, expires } = directivesOf(c.req.raw.headers)
   // fetch() sends no-cache by itself with a condition, and Pragma with it
-  if (['no-store', 'private', ...(request.pragma === undefined ? ['no-cache'] : [])].some(name => directives.has(name))) throw new Refusal(400, 'NotKept', 'Cache-Control: expected max-age, stale-while-revalidate and stale-if-error at most, because what is put is kept')
-  for (const name of AGES) if (directives.has(name) && !/^\d+$/.test(String(directives.get(name)))) throw new Refusal(400, 'NotKept', `Cache-Control: expected a number of seconds, such as ${name}=30, got ${name}=${String(directives.get(name))}`)
-  if (expires !== null && parseDate(expires) === undefined) throw new Refusal(400, 'NotKept', `Expires: expected a date such as ${new Date(0).toUTCString()}, got ${expires}`)
-  if (request['content-range'] !== undefined) throw new Refusal(400, 'NotWhole', 'Content-Range: expected the whole body, because it takes the place of what there is')
+  if (
+    ['no-store', 'private', ...(request.pragma === undefined ? ['no-cache'] : [])].some(name => directives.has(name))
+  ) {
+    throw new Refusal(
+      400,
+      'NotKept',
+      'Cache-Control: expected max-age, stale-while-revalidate and stale-if-error at most, because what is put is kept'
+    )
+  }
+  for (const name of AGES) {
+    if (directives.has(name) && !/^\d+$/.test(String(directives.get(name)))) {
+      throw new Refusal(
+        400,
+        'NotKept',
+        `Cache-Control: expected a number of seconds, such as ${name}=30, got ${name}=${String(directives.get(name))}`
+      )
+    }
+  }
+  if (expires !== null && parseDate(expires) === undefined) {
+    throw new Refusal(400, 'NotKept', `Expires: expected a date such as ${new Date(0).toUTCString()}, got ${expires}`)
+  }
+  if (request['content-range'] !== undefined) {
+    throw new Refusal(
+      400,
+      'NotWhole',
+      'Content-Range: expected the whole body, because it takes the place of what there is'
+    )
+  }
   const now = Date.now()
-  const fresh = duration(directives.get('s-maxage')) ?? duration(directives.get('max-age')) ?? (expires === null ? Infinity : Math.max(0, (parseDate(expires) ?? 0) - now))
-  const windows = { staleWhileRevalidate: duration(directives.get('stale-while-revalidate')) ?? 0, staleIfError: duration(directives.get('stale-if-error')) ?? 0 }
+  const fresh =
+    duration(directives.get('s-maxage')) ??
+    duration(directives.get('max-age')) ??
+    (expires === null ? Infinity : Math.max(0, (parseDate(expires) ?? 0) - now))
+  const windows = {
+    staleWhileRevalidate: duration(directives.get('stale-while-revalidate')) ?? 0,
+    staleIfError: duration(directives.get('stale-if-error')) ?? 0
+  }
   const body = new Uint8Array(await c.req.arrayBuffer())
   const headers: Fields = {
     'content-type': 'application/octet-stream',
@@ -120,7 +190,12 @@ export async function putValue (door: Door, c: DoorContext, { served, key }: Req
     etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`
   }
   const tags = tagsOf(c.req.raw.headers)
-  await change(door, { served, key }, request, () => group.set(key, encodeEnvelope({ status: 200, storedAt: now, fresh, ...windows, headers, body }), { ttl: fresh, tags }))
+  await change(door, { served, key }, request, () =>
+    group.set(key, encodeEnvelope({ status: 200, storedAt: now, fresh, ...windows, headers, body }), {
+      ttl: fresh,
+      tags
+    })
+  )
   return c.body(null, 204)
 }
 
@@ -134,12 +209,18 @@ async function ownerOf (c: DoorContext, { served: { group }, key }: RequestedKey
   return c.json(located({ group: group.name, key }, await group.locate(key)))
 }
 
-function located (place: { group: string, key: string }, { owner, successor, cachedAt, secondAt, unknown }: Located): Record<string, unknown> {
+function located (
+  place: { group: string; key: string },
+  { owner, successor, cachedAt, secondAt, unknown }: Located
+): Record<string, unknown> {
   return {
     ...place,
     owner: named(owner),
     successor: successor === undefined ? null : named(successor),
-    cachedAt: [...cachedAt, ...secondAt.map(member => ({ member, where: 'second' }))].map(({ member, where }) => ({ ...named(member), where })),
+    cachedAt: [...cachedAt, ...secondAt.map(member => ({ member, where: 'second' }))].map(({ member, where }) => ({
+      ...named(member),
+      where
+    })),
     unknown: unknown.map(named)
   }
 }
@@ -165,9 +246,16 @@ const VALUE_TIMEOUT = 2_000
 async function look (door: Door, c: DoorContext, { served, key }: RequestedKey): Promise<Response> {
   const { group } = served
   const found = await group.locate(key)
-  const holder = found.cachedAt.toSorted((a, b) => Number(a.where === 'hot') - Number(b.where === 'hot'))[0]?.member ?? found.secondAt[0]
+  const holder =
+    found.cachedAt.toSorted((a, b) => Number(a.where === 'hot') - Number(b.where === 'hot'))[0]?.member ??
+    found.secondAt[0]
   // a member of version 0.1 gives no figures, nor does a member that has just left
-  const told = holder === undefined ? undefined : await insiderOf(door).figuresOf(holder.peerId.toString(), { past: false, keys: [{ group: group.name, key }] }).catch(() => undefined)
+  const told =
+    holder === undefined
+      ? undefined
+      : await insiderOf(door)
+        .figuresOf(holder.peerId.toString(), { past: false, keys: [{ group: group.name, key }] })
+        .catch(() => undefined)
   const held = told?.held[0]
   return c.json({
     ...located({ group: group.name, key }, found),
@@ -177,18 +265,28 @@ async function look (door: Door, c: DoorContext, { served, key }: RequestedKey):
   })
 }
 
-async function beginningOf (served: Served, key: string): Promise<{ contentType: string | null, text: string | null, isWhole: boolean } | null> {
+async function beginningOf (
+  served: Served,
+  key: string
+): Promise<{ contentType: string | null; text: string | null; isWhole: boolean } | null> {
   try {
     const { headers, body } = served.answerOf(await served.group.get(key, { timeout: VALUE_TIMEOUT }))
     const text = isUtf8(body) ? Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString() : null
-    return { contentType: valueOf(headers, 'content-type') ?? null, text: text?.slice(0, MAX_TEXT).toWellFormed() ?? null, isWhole: text === null || text.length <= MAX_TEXT }
+    return {
+      contentType: valueOf(headers, 'content-type') ?? null,
+      text: text?.slice(0, MAX_TEXT).toWellFormed() ?? null,
+      isWhole: text === null || text.length <= MAX_TEXT
+    }
   } catch {
     // the value has gone meanwhile, or was not stored by a side door
     return null
   }
 }
 
-/** Milliseconds since the origin sent an answer. That time comes from the origin or another member, so the result is clamped to what an `Age` header may say. */
+/**
+ * Milliseconds since the origin sent an answer. That time comes from the origin or another member, so the result is
+ * clamped to what an `Age` header may say.
+ */
 function ageOf ({ storedAt }: Pick<Envelope, 'storedAt'>): number {
   return Math.min(Math.max(0, Date.now() - storedAt), MAX_SECONDS * 1000)
 }
@@ -197,7 +295,10 @@ function ageOf ({ storedAt }: Pick<Envelope, 'storedAt'>): number {
 function wantedBy ({ settings }: Door, c: DoorContext): Wanted {
   const { httpVersion, headers: { host = '' }, socket: { remoteAddress } } = c.env.incoming
   // where the door has a token, `Authorization` is for the door and not for the origin
-  const others = [...(settings.token === undefined ? [] : ['authorization']), ...(isOwnHost(settings, host) ? [] : ['host'])]
+  const others = [
+    ...(settings.token === undefined ? [] : ['authorization']),
+    ...(isOwnHost(settings, host) ? [] : ['host'])
+  ]
   return {
     method: c.req.raw.method,
     headers: throughProxy(endToEnd(c.req.raw.headers, others), { httpVersion, remoteAddress }),
@@ -209,15 +310,28 @@ function wantedBy ({ settings }: Door, c: DoorContext): Wanted {
 
 function headersOf (answer: ClientAnswer): Headers {
   const headers = new Headers()
-  for (const [name, value] of Object.entries(answer.headers)) for (const each of [value].flat()) headers.append(name, each)
+  for (const [name, value] of Object.entries(answer.headers)) {
+    for (const each of [value].flat()) headers.append(name, each)
+  }
   const age = ageOf(answer)
   const left = Math.ceil((answer.fresh - age) / 1000)
   // RFC 9111 §5.1: `Age` says that the origin did not make or confirm the answer for this request
-  if (['hit', 'collapsed'].includes(answer.found) || answer.notes?.isAged === true) headers.set('age', answer.sentAge ?? String(Math.floor(age / 1000)))
-  headers.append('cache-status', ['groupcache', ...howFound(answer), ...(Number.isFinite(answer.fresh) ? [`ttl=${Math.min(left, MAX_SECONDS)}`] : [])].join('; '))
+  if (['hit', 'collapsed'].includes(answer.found) || answer.notes?.isAged === true) {
+    headers.set('age', answer.sentAge ?? String(Math.floor(age / 1000)))
+  }
+  headers.append(
+    'cache-status',
+    [
+      'groupcache',
+      ...howFound(answer),
+      ...(Number.isFinite(answer.fresh) ? [`ttl=${Math.min(left, MAX_SECONDS)}`] : [])
+    ].join('; ')
+  )
   // a browser must not run a value as a page of this host, unless the origin has its own policy
   if (!headers.has('content-security-policy')) headers.set('content-security-policy', "sandbox; default-src 'none'")
-  if (!headers.has('content-type') && !(answer.body instanceof Uint8Array && answer.body.byteLength === 0)) headers.set('content-type', 'application/octet-stream')
+  if (!headers.has('content-type') && !(answer.body instanceof Uint8Array && answer.body.byteLength === 0)) {
+    headers.set('content-type', 'application/octet-stream')
+  }
   return headers
 }
 
@@ -233,13 +347,22 @@ function howFound ({ found, status, originStatus = status, isKept }: ClientAnswe
 }
 
 /** @throws Refusal when the request has a condition that does not hold */
-async function change ({ turns, settings: { timeout } }: Door, { served, key }: RequestedKey, request: Fields, run: () => Promise<void>): Promise<void> {
+async function change (
+  { turns, settings: { timeout } }: Door,
+  { served, key }: RequestedKey,
+  request: Fields,
+  run: () => Promise<void>
+): Promise<void> {
   if (request['if-match'] === undefined && request['if-none-match'] === undefined) return run()
   // claims a hash, because group name and key together may exceed the longest key
-  const turn = await turns.claim(createHash('sha256').update(`${served.group.name}\0${key}`).digest('base64url'), { timeout })
+  const turn = await turns.claim(createHash('sha256').update(`${served.group.name}\0${key}`).digest('base64url'), {
+    timeout
+  })
   try {
     const { status, headers } = served.answerOf(await served.group.get(key))
-    if (!mayChange(request, status < 400 ? headers : undefined)) throw new Refusal(412, 'ConditionFailed', 'there is another value than If-Match or If-None-Match expects')
+    if (!mayChange(request, status < 400 ? headers : undefined)) {
+      throw new Refusal(412, 'ConditionFailed', 'there is another value than If-Match or If-None-Match expects')
+    }
     await run()
   } finally {
     if ('release' in turn) turn.release()
@@ -284,7 +407,15 @@ export async function operate (door: Door, c: DoorContext): Promise<Response> {
   const name = target.slice(colon + 1)
   const method = c.req.method === 'HEAD' ? 'GET' : c.req.method
   const handler = OPERATIONS[`${method} ${name}`]
-  if (handler === undefined || colon === -1) throw new Refusal(404, 'NoSuchOperation', `expected one of ${Object.keys(OPERATIONS).map(known => known.replace(' ', ' /v1/{group}:')).join(', ')}`)
+  if (handler === undefined || colon === -1) {
+    throw new Refusal(
+      404,
+      'NoSuchOperation',
+      `expected one of ${Object.keys(OPERATIONS)
+        .map(known => known.replace(' ', ' /v1/{group}:'))
+        .join(', ')}`
+    )
+  }
   const isForValues = method !== 'DELETE' && ['key', 'getMany'].includes(name)
   const served = await (isForValues ? servedOf : managedOf)(door, target.slice(0, colon))
   return await handler(door, c, served) ?? c.body(null, 204)
@@ -295,30 +426,52 @@ async function getMany (door: Door, c: DoorContext, served: Served): Promise<Res
   const keys = keysIn(await jsonBody(c))
   for (const key of keys) door.sampler.asked(group.name, String(key))
   const outcomes = await group.getManySettled(keys, { timeout: door.settings.timeout, signal: c.req.raw.signal })
-  const found = await Promise.all(outcomes.map(async (outcome, i) => outcome.status === 'rejected' ? outcome.reason as Error : await envelopeOf(served, keys[i] ?? '', outcome.value, wantedBy(door, c))))
+  const found = await Promise.all(
+    outcomes.map(async (outcome, i) =>
+      outcome.status === 'rejected'
+        ? (outcome.reason as Error)
+        : await envelopeOf(served, keys[i] ?? '', outcome.value, wantedBy(door, c))
+    )
+  )
   let bytes = 0
   const values = found.map((envelope, i) => {
     if (envelope instanceof Error) return { key: keys[i], error: { name: envelope.name, message: envelope.message } }
     bytes += envelope.body.byteLength
-    if (bytes > MAX_ANSWER_BYTES) throw new Refusal(413, 'AnswerTooLarge', `the values have more than ${MAX_ANSWER_BYTES} bytes together: ask for fewer`)
+    if (bytes > MAX_ANSWER_BYTES) {
+      throw new Refusal(
+        413,
+        'AnswerTooLarge',
+        `the values have more than ${MAX_ANSWER_BYTES} bytes together: ask for fewer`
+      )
+    }
     return { key: keys[i], value: toJson(envelope) }
   })
   return c.json({ values })
 }
 
-/** Returns the answer for one key of a batch. Returns its error instead of throwing it, so that the client still gets the other values. */
+/**
+ * Returns the answer for one key of a batch. Returns its error instead of throwing it, so that the client still gets
+ * the other values.
+ */
 async function envelopeOf (served: Served, key: string, value: unknown, wanted: Wanted): Promise<Envelope | Error> {
   try {
     let envelope = served.answerOf(value)
     // a batch has no headers that select a variant, but it takes any encoding, and names it
-    if (envelope.notes?.isPassing === true || !fits(envelope, { 'accept-encoding': envelope.notes?.selection?.['accept-encoding'] ?? '' })) {
+    if (
+      envelope.notes?.isPassing === true ||
+      !fits(envelope, { 'accept-encoding': envelope.notes?.selection?.['accept-encoding'] ?? '' })
+    ) {
       const { body, ...head } = await served.get(key, { ...wanted, method: 'GET', headers: {} })
-      const whole = body instanceof Uint8Array ? body : await readWhole(body, { bytes: MAX_ANSWER_BYTES, ms: wanted.timeout })
+      const whole =
+        body instanceof Uint8Array ? body : await readWhole(body, { bytes: MAX_ANSWER_BYTES, ms: wanted.timeout })
       if (whole === undefined) return new Error('the answer is too large')
       envelope = { ...head, body: whole }
     }
-    const failure = envelope.notes?.failure ?? (envelope.status >= 500 ? `the origin answered ${envelope.status}` : undefined)
-    return failure === undefined ? envelope : new LoadError({ group: served.group.name, key, cause: new Error(failure) })
+    const failure =
+      envelope.notes?.failure ?? (envelope.status >= 500 ? `the origin answered ${envelope.status}` : undefined)
+    return failure === undefined
+      ? envelope
+      : new LoadError({ group: served.group.name, key, cause: new Error(failure) })
   } catch (err) {
     if (err instanceof EnvelopeError || err instanceof LoadError) return err
     throw err
@@ -331,7 +484,9 @@ function toJson (envelope: Envelope): Record<string, unknown> {
   return {
     status: envelope.status,
     contentType: valueOf(envelope.headers, 'content-type') ?? null,
-    ...(envelope.headers['content-encoding'] === undefined ? {} : { contentEncoding: valueOf(envelope.headers, 'content-encoding') }),
+    ...(envelope.headers['content-encoding'] === undefined
+      ? {}
+      : { contentEncoding: valueOf(envelope.headers, 'content-encoding') }),
     age: Math.floor(ageOf(envelope) / 1000),
     encoding,
     body: Buffer.from(envelope.body.buffer, envelope.body.byteOffset, envelope.body.byteLength).toString(encoding)
@@ -339,7 +494,9 @@ function toJson (envelope: Envelope): Record<string, unknown> {
 }
 
 function keysIn ({ keys }: Record<string, unknown>): string[] {
-  if (!Array.isArray(keys) || keys.length > MAX_KEYS) throw new InvalidParametersError(`body: expected { "keys": […] } with at most ${MAX_KEYS} strings`)
+  if (!Array.isArray(keys) || keys.length > MAX_KEYS) {
+    throw new InvalidParametersError(`body: expected { "keys": […] } with at most ${MAX_KEYS} strings`)
+  }
   return keys as string[]
 }
 
@@ -355,7 +512,10 @@ interface ByteRange { start: number, end: number }
 /** Matches the entity tags in a header. A quoted tag may contain a comma; some origins omit the quotes. */
 const TAGS = /(?:W\/)?"[^"]*"|[^\s,"]+/g
 
-/** Whether the client has the body already: `If-None-Match`, else `If-Modified-Since`. @param receivedAt - used if the answer has no dates */
+/**
+ * Whether the client has the body already: `If-None-Match`, else `If-Modified-Since`.
+ * @param receivedAt - used if the answer has no dates
+ */
 function isKnown (request: Fields, answer: Fields, receivedAt: number): boolean {
   const tags = valueOf(request, 'if-none-match')
   if (tags !== undefined) return isAmong(tags, valueOf(answer, 'etag'))
@@ -364,11 +524,18 @@ function isKnown (request: Fields, answer: Fields, receivedAt: number): boolean 
   return since !== undefined && changed <= since
 }
 
-/** Whether the request's conditions allow a change. @param current - the headers of the present value; undefined = there is none */
+/**
+ * Whether the request's conditions allow a change.
+ * @param current - the headers of the present value; undefined = there is none
+ */
 function mayChange (request: Fields, current: Fields | undefined): boolean {
   const tag = valueOf(current ?? {}, 'etag')
   const match = valueOf(request, 'if-match')
-  if (match !== undefined && (current === undefined || !(match.trim() === '*' || (tag?.startsWith('W/') === false && tagsIn(match).includes(tag))))) return false
+  if (
+    match !== undefined &&
+    (current === undefined ||
+      !(match.trim() === '*' || (tag?.startsWith('W/') === false && tagsIn(match).includes(tag))))
+  ) { return false }
   const none = valueOf(request, 'if-none-match')
   return none === undefined || current === undefined || (none.trim() !== '*' && !isAmong(none, tag))
 }
@@ -378,7 +545,10 @@ function partOf (request: Fields, answer: Fields, length: number): ByteRange | '
   const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/i.exec(valueOf(request, 'range')?.trim() ?? '') ?? []
   if ((first === '' && last === '') || (first !== '' && last !== '' && Number(last) < Number(first))) return undefined
   const condition = valueOf(request, 'if-range')
-  if (condition !== undefined && (condition.startsWith('W/') || ![valueOf(answer, 'etag'), valueOf(answer, 'last-modified')].includes(condition))) return undefined
+  if (
+    condition !== undefined &&
+    (condition.startsWith('W/') || ![valueOf(answer, 'etag'), valueOf(answer, 'last-modified')].includes(condition))
+  ) { return undefined }
   const start = first === '' ? Math.max(0, length - Number(last)) : Number(first)
   const end = first === '' || last === '' ? length : Math.min(length, Number(last) + 1)
   return start < end ? { start, end } : 'none'

@@ -1,5 +1,5 @@
-// Collects the view of the whole cluster. While somebody watches, this member asks all members for their figures once a second, adds them up, and keeps ten
-// minutes of them. While nobody watches, it asks nobody.
+// Collects the view of the whole cluster. While somebody watches, this member asks all members for their figures once a
+// second, adds them up, and keeps ten minutes of them. While nobody watches, it asks nobody.
 
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { performance } from 'node:perf_hooks'
@@ -83,7 +83,9 @@ export interface Look extends Snapshot {
   }
 }
 
-/** The last 24 hours of the cluster: a sample for each minute, the oldest first, and what happened, the latest first. */
+/**
+ * The last 24 hours of the cluster: a sample for each minute, the oldest first, and what happened, the latest first.
+ */
 export interface DayLook {
   history: HistoryColumns
   marks: Mark[]
@@ -104,7 +106,10 @@ const SECOND = 1_000
 const PATIENCE = 250
 /** Milliseconds between the first two rounds of questions: a rate needs two answers. */
 const FIRST_PAUSE = 500
-/** Slow gets are ignored this long after a member came or went: gets that waited for it stay in the counts for half a minute. */
+/**
+ * Slow gets are ignored this long after a member came or went: gets that waited for it stay in the counts for half a
+ * minute.
+ */
 const DISTURBED_FOR = 45 * SECOND
 /** Milliseconds after which a member is asked anew what takes its memory. */
 const NEWS_INTERVAL = 10 * SECOND
@@ -116,7 +121,10 @@ const SETTLING = 30 * SECOND
 const MAX_HOTTEST = 12
 /** How many of a member's answers are used to judge its speed and its standstills: those of half a minute. */
 const ANSWERS = 30
-/** How many of the latest answers are used to count the members that a member sees: for a moment it may not know of a member that has just come back. */
+/**
+ * How many of the latest answers are used to count the members that a member sees: for a moment it may not know of a
+ * member that has just come back.
+ */
 const LATELY = 10
 
 interface MemberReport {
@@ -186,21 +194,33 @@ export class Watch {
   /** Asks all members for their last day. */
   async day (): Promise<DayLook> {
     const { cache } = this.#door.settings
-    const told = (await Promise.all(cache.members.map(async ({ peerId }) => {
-      const ask = async (): Promise<ToldNews | undefined> => {
-        const id = peerId.toString()
-        const { process } = await insiderOf(this.#door).figuresOf(id, { past: false, keys: [] })
-        const { news } = process.news === 0 ? {} : await insiderOf(this.#door).figuresOf(id, { past: false, keys: [], news: true, day: true })
-        return news === undefined ? undefined : { news, at: Date.now() }
-      }
-      // a member that has left, or does not answer, is left out
-      return (await Promise.race([ask().catch(() => undefined), pause(SECOND, undefined, { ref: false })])) ?? []
-    }))).flat()
+    const told = (
+      await Promise.all(
+        cache.members.map(async ({ peerId }) => {
+          const ask = async (): Promise<ToldNews | undefined> => {
+            const id = peerId.toString()
+            const { process } = await insiderOf(this.#door).figuresOf(id, { past: false, keys: [] })
+            const { news } =
+              process.news === 0
+                ? {}
+                : await insiderOf(this.#door).figuresOf(id, { past: false, keys: [], news: true, day: true })
+            return news === undefined ? undefined : { news, at: Date.now() }
+          }
+          // a member that has left, or does not answer, is left out
+          return (await Promise.race([ask().catch(() => undefined), pause(SECOND, undefined, { ref: false })])) ?? []
+        })
+      )
+    ).flat()
     const now = Date.now()
     const minutes = sumOf(told.map(({ news }) => Buffer.from(news.day ?? '', 'base64')))
-    const samples = minutes.flatMap((rates, i) => rates === undefined ? [] : { at: now - (minutes.length - 1 - i) * 60 * SECOND, ...rates })
+    const samples = minutes.flatMap((rates, i) =>
+      rates === undefined ? [] : { at: now - (minutes.length - 1 - i) * 60 * SECOND, ...rates }
+    )
     const { marks } = happenings(told, new Map(cache.members.map(({ peerId, name }) => [peerId.toString(), name])))
-    return { history: columnsOf(samples), marks: [...marks, ...this.#removals(now)].filter(({ at }) => now - at < DAY).sort((a, b) => b.at - a.at) }
+    return {
+      history: columnsOf(samples),
+      marks: [...marks, ...this.#removals(now)].filter(({ at }) => now - at < DAY).sort((a, b) => b.at - a.at)
+    }
   }
 
   close (): void {
@@ -217,7 +237,11 @@ export class Watch {
     const wait = (ms: number): Promise<void> => pause(ms, undefined, { signal, ref: false }).catch(() => {})
     await this.#ask(seen, history, wait)
     await wait(FIRST_PAUSE)
-    for (let next = performance.now(), before = next; !signal.aborted; next = Math.max(next + SECOND, performance.now())) {
+    for (
+      let next = performance.now(), before = next;
+      !signal.aborted;
+      next = Math.max(next + SECOND, performance.now())
+    ) {
       await this.#ask(seen, history, wait)
       if (signal.aborted) return
       const passed = performance.now() - before
@@ -249,8 +273,15 @@ export class Watch {
     seen.isAsked = true
     try {
       const before = seen.figures
-      const hasNews = before !== undefined && before.process.news > 0 && (before.process.news !== seen.newsRead || askedAt - (seen.newsAskedAt ?? 0) > NEWS_INTERVAL)
-      const figures = await insiderOf(this.#door).figuresOf(id, { past: before === undefined, keys, ...(hasNews ? { news: true } : {}) })
+      const hasNews =
+        before !== undefined &&
+        before.process.news > 0 &&
+        (before.process.news !== seen.newsRead || askedAt - (seen.newsAskedAt ?? 0) > NEWS_INTERVAL)
+      const figures = await insiderOf(this.#door).figuresOf(id, {
+        past: before === undefined,
+        keys,
+        ...(hasNews ? { news: true } : {})
+      })
       const now = performance.now()
       if (before === undefined) history.learn(id, figures, Date.now())
       else seen.before = before
@@ -279,7 +310,11 @@ export class Watch {
     const now = performance.now()
     const at = Date.now()
     // leaves out members that have not answered in the last two seconds
-    const told = new Map([...seen].filter(([, { answeredAt, figures }]) => figures !== undefined && now - answeredAt < 2 * SECOND) as Array<[string, Seen & { figures: Figures }]>)
+    const told = new Map(
+      [...seen].filter(
+        ([, { answeredAt, figures }]) => figures !== undefined && now - answeredAt < 2 * SECOND
+      ) as Array<[string, Seen & { figures: Figures }]>
+    )
     const hadNews = history.hasNews
     history.add(at, new Map([...told].map(([id, { before, figures }]) => [id, { before, figures }])))
     const snapshot = this.#board.snapshot()
@@ -288,14 +323,50 @@ export class Watch {
     const members = this.#members(seen, now, happened)
     const groups = groupsOf([...told.values()], this.#look?.whole.groups)
     this.#hottest = this.#hottestOf([...told.values()])
-    // slow gets say nothing about the cluster while a member comes, goes or stands still, or if they ran in a member that has just started
-    const isDisturbed = [...seen.values()].some(({ answers }) => answers.some(({ delay }) => delay > SECOND)) || happened.marks.some(mark => at - mark.at < DISTURBED_FOR) || members.some(({ findings }) => findings.some(({ manual }) => manual === 'a-member-does-not-answer'))
-    const settled = isDisturbed ? [] : [...told.values()].flatMap(({ figures }) => figures.process.uptime < NEW_FOR ? [] : figures)
+    // slow gets say nothing about the cluster while a member comes, goes or stands still, or if they ran in a member
+    // that has just started
+    const isDisturbed =
+      [...seen.values()].some(({ answers }) => answers.some(({ delay }) => delay > SECOND)) ||
+      happened.marks.some(mark => at - mark.at < DISTURBED_FOR) ||
+      members.some(({ findings }) => findings.some(({ manual }) => manual === 'a-member-does-not-answer'))
+    const settled = isDisturbed
+      ? []
+      : [...told.values()].flatMap(({ figures }) => (figures.process.uptime < NEW_FOR ? [] : figures))
     const slow = settled.reduce((sum, { process }) => sum + process.recentSlow, 0)
     const gets = settled.reduce((sum, { groups }) => groups.reduce((sum, { recentGets }) => sum + recentGets, sum), 0)
     const wasSlow = this.#look?.whole.verdict.help.some(help => help?.manual === 'slow-gets')
-    const verdict = this.#steady.next(verdictOf({ isStopped: !isReady(this.#door), members, groups, missing: happened.missing.map(({ name }) => name), gets, slow, rates: history.latest }, wasSlow), now)
-    this.#look = { ...snapshot, name: snapshot.displayName, members, whole: { at, verdict, rates: history.latest, groups, hottest: this.#hottest, marks: this.#marks(happened.marks, history, at), holdings: holdingsOf([...seen.values()].flatMap(({ news }) => news ?? []), at) } }
+    const verdict = this.#steady.next(
+      verdictOf(
+        {
+          isStopped: !isReady(this.#door),
+          members,
+          groups,
+          missing: happened.missing.map(({ name }) => name),
+          gets,
+          slow,
+          rates: history.latest
+        },
+        wasSlow
+      ),
+      now
+    )
+    this.#look = {
+      ...snapshot,
+      name: snapshot.displayName,
+      members,
+      whole: {
+        at,
+        verdict,
+        rates: history.latest,
+        groups,
+        hottest: this.#hottest,
+        marks: this.#marks(happened.marks, history, at),
+        holdings: holdingsOf(
+          [...seen.values()].flatMap(({ news }) => news ?? []),
+          at
+        )
+      }
+    }
     const isFirst = history.length === 1
     for (const watcher of this.#watchers) {
       if (isFirst || hadNews) watcher.history(history.columns())
@@ -304,33 +375,43 @@ export class Watch {
     }
   }
 
-  #members (seen: ReadonlyMap<string, Seen>, now: number, { missing, dismissed }: { missing: readonly Missing[], dismissed: ReadonlySet<string> }): MemberLook[] {
+  #members (
+    seen: ReadonlyMap<string, Seen>,
+    now: number,
+    { missing, dismissed }: { missing: readonly Missing[]; dismissed: ReadonlySet<string> }
+  ): MemberLook[] {
     const views = this.#board.members(SHOWN_FOR)
     const names = new Set(views.filter(isPresent).map(({ name }) => name))
     const isMissing = ({ peerId }: MemberView): boolean => missing.some(({ id }) => id === peerId)
     const known = new Set(views.map(({ peerId }) => peerId))
     // hides a gone member whose name a present member has taken: a mark shows that change
-    const shown = [...views.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))), ...missing.filter(({ id }) => !known.has(id)).map(viewOf)]
-      .map(view => ({ ...view, name: view.displayName }))
-    const findings = findingsOf(shown.map((view): MemberFacts => {
-      const { isOld = false, answeredAt = now, figures, answers = [] } = seen.get(view.peerId) ?? {}
-      const late = answers.filter(({ delay }) => delay > LATE)
-      const sum = (of: 'recentGets' | 'recentFailed'): number => figures?.groups.reduce((sum, group) => sum + group[of], 0) ?? 0
-      const told = figures === undefined
-        ? undefined
-        : {
-            version: figures.version,
-            uptime: figures.process.uptime,
-            took: view.self ? undefined : medianOf(answers.map(({ took }) => took)),
-            delay: Math.max(...answers.map(({ delay }) => delay)),
-            lateSeconds: late.length,
-            computes: late.filter(({ delay, computed }) => computed > delay / 2).length > late.length / 2,
-            sees: Math.max(...answers.slice(-LATELY).map(({ sees }) => sees)),
-            gets: sum('recentGets'),
-            errors: sum('recentFailed')
-          }
-      return { ...view, isMissing: isMissing(view), isOld, silentFor: now - answeredAt, told }
-    }))
+    const shown = [
+      ...views.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))),
+      ...missing.filter(({ id }) => !known.has(id)).map(viewOf)
+    ].map(view => ({ ...view, name: view.displayName }))
+    const findings = findingsOf(
+      shown.map((view): MemberFacts => {
+        const { isOld = false, answeredAt = now, figures, answers = [] } = seen.get(view.peerId) ?? {}
+        const late = answers.filter(({ delay }) => delay > LATE)
+        const sum = (of: 'recentGets' | 'recentFailed'): number =>
+          figures?.groups.reduce((sum, group) => sum + group[of], 0) ?? 0
+        const told =
+          figures === undefined
+            ? undefined
+            : {
+                version: figures.version,
+                uptime: figures.process.uptime,
+                took: view.self ? undefined : medianOf(answers.map(({ took }) => took)),
+                delay: Math.max(...answers.map(({ delay }) => delay)),
+                lateSeconds: late.length,
+                computes: late.filter(({ delay, computed }) => computed > delay / 2).length > late.length / 2,
+                sees: Math.max(...answers.slice(-LATELY).map(({ sees }) => sees)),
+                gets: sum('recentGets'),
+                errors: sum('recentFailed')
+              }
+        return { ...view, isMissing: isMissing(view), isOld, silentFor: now - answeredAt, told }
+      })
+    )
     const own = shown.find(({ self }) => self)
     return shown.map((view, i) => {
       const found = findings[i] ?? []
@@ -341,7 +422,10 @@ export class Watch {
         findings: found,
         place: placeOf({ state: view.state, findings: found }),
         isMissing: isMissing(view),
-        page: isSilent || !isPresent(view) || own === undefined ? null : pageOf(of?.news?.news.door ?? '', view.multiaddrs, own.multiaddrs),
+        page:
+          isSilent || !isPresent(view) || own === undefined
+            ? null
+            : pageOf(of?.news?.news.door ?? '', view.multiaddrs, own.multiaddrs),
         ...figuresOf(of)
       }
     })
@@ -359,10 +443,19 @@ export class Watch {
     }
     const top = [...rates.values()].sort((a, b) => b.rate - a.rate).slice(0, MAX_HOTTEST)
     return top.map(({ group, key, rate }) => {
-      const answers = told.flatMap(({ keys = [], figures }) => keys.flatMap((asked, place) => asked.group === group && asked.key === key ? [figures.held[place]] : []))
+      const answers = told.flatMap(({ keys = [], figures }) =>
+        keys.flatMap((asked, place) => (asked.group === group && asked.key === key ? [figures.held[place]] : []))
+      )
       const held = answers.flatMap(answer => answer ?? [])
       const owner = key.length > MAX_SHOWN ? undefined : this.#ownerOf(group, key)
-      return { group, key, rate, owner: owner ?? null, bytes: held[0]?.bytes ?? null, copies: answers.length === 0 ? null : held.filter(isCopy).length }
+      return {
+        group,
+        key,
+        rate,
+        owner: owner ?? null,
+        bytes: held[0]?.bytes ?? null,
+        copies: answers.length === 0 ? null : held.filter(isCopy).length
+      }
     })
   }
 
@@ -371,9 +464,16 @@ export class Watch {
   }
 
   #removals (now: number): Mark[] {
-    const shown = insiderOf(this.#door).wideRemovals(Infinity).filter(({ removal }) => removal.kind !== 'tag' || !removal.tag.startsWith(VARIANTS_TAG))
-    return shown.slice(0, MAX_MARKS).map(({ ago, removal }): Mark =>
-      removal.kind === 'tag' ? { at: now - ago, kind: 'tag', name: removal.tag, group: removal.group } : { at: now - ago, kind: 'group', name: removal.group })
+    const shown = insiderOf(this.#door)
+      .wideRemovals(Infinity)
+      .filter(({ removal }) => removal.kind !== 'tag' || !removal.tag.startsWith(VARIANTS_TAG))
+    return shown
+      .slice(0, MAX_MARKS)
+      .map(({ ago, removal }): Mark =>
+        removal.kind === 'tag'
+          ? { at: now - ago, kind: 'tag', name: removal.tag, group: removal.group }
+          : { at: now - ago, kind: 'group', name: removal.group }
+      )
   }
 
   #marks (ofMembers: readonly Mark[], history: History, now: number): Mark[] {
@@ -382,13 +482,27 @@ export class Watch {
       const loads = mark.since === undefined ? undefined : history.extraLoads(mark.since, mark.at + SETTLING)
       return loads === undefined ? mark : { ...mark, loads }
     })
-    return [...priced, ...this.#removals(now)].filter(({ at }) => now - at < SHOWN_FOR).sort((a, b) => b.at - a.at).slice(0, MAX_MARKS)
+    return [...priced, ...this.#removals(now)]
+      .filter(({ at }) => now - at < SHOWN_FOR)
+      .sort((a, b) => b.at - a.at)
+      .slice(0, MAX_MARKS)
   }
 }
 
 /** A member that this one has never seen, because it died before. */
 function viewOf ({ name, id, at }: Missing): MemberView {
-  return { name, displayName: name, peerId: id, self: false, state: 'dead', weight: 1, incarnation: 0, multiaddrs: [], share: 0, since: Date.now() - at }
+  return {
+    name,
+    displayName: name,
+    peerId: id,
+    self: false,
+    state: 'dead',
+    weight: 1,
+    incarnation: 0,
+    multiaddrs: [],
+    share: 0,
+    since: Date.now() - at
+  }
 }
 
 function medianOf (numbers: readonly number[]): number {
@@ -406,12 +520,33 @@ function figuresOf (seen: Seen | undefined): Pick<MemberLook, 'figures'> {
   const { gets, hits, loads } = ratesBetween(before, figures)
   const passed = uptime - before.process.uptime
   const cpu = passed <= 0 ? 0 : (figures.process.cpu - before.process.cpu) / passed
-  return { figures: { version, runtime, uptime, gets, hits, loads, cached, maxBytes, rss, cpu, delay, took: medianOf(answers.map(({ took }) => took)) } }
+  return {
+    figures: {
+      version,
+      runtime,
+      uptime,
+      gets,
+      hits,
+      loads,
+      cached,
+      maxBytes,
+      rss,
+      cpu,
+      delay,
+      took: medianOf(answers.map(({ took }) => took))
+    }
+  }
 }
 
 function ratesBetween (before: Figures, after: Figures): ReturnType<typeof totalOf> {
   const seconds = (after.process.uptime - before.process.uptime) / SECOND
   const [from, to] = [totalOf(before), totalOf(after)]
   const rate = (name: keyof typeof to): number => seconds <= 0 ? 0 : Math.max(0, to[name] - from[name]) / seconds
-  return { gets: rate('gets'), hits: rate('hits'), loads: rate('loads'), loadErrors: rate('loadErrors'), peerErrors: rate('peerErrors') }
+  return {
+    gets: rate('gets'),
+    hits: rate('hits'),
+    loads: rate('loads'),
+    loadErrors: rate('loadErrors'),
+    peerErrors: rate('peerErrors')
+  }
 }

@@ -1,6 +1,9 @@
 // Recognises and steers cache-manager's `wrap()` from within a store, to which Keyv 5 passes only the key.
 
-/** The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs that once for all callers. A plain look-up has another stack. */
+/**
+ * The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs
+ * that once for all callers. A plain look-up has another stack.
+ */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
 /**
@@ -9,7 +12,10 @@ const RUNS_ONCE = 'coalesceAsync'
  */
 const RUNTIME_FILE = /^(?:node|ext):/
 const MAX_RUNTIME_FRAMES = 8
-/** When `wrap()` stores its value, RUNS_ONCE is the sixth of the functions that wait for a store's `set`. Other versions may need a few more. */
+/**
+ * When `wrap()` stores its value, RUNS_ONCE is the sixth of the functions that wait for a store's `set`. Other versions
+ * may need a few more.
+ */
 const SET_FRAMES = 10
 /** Matches the expiry time, which Keyv puts last in a serialised value. */
 const END = /(?<="expires":)\d+(?=\}$)/
@@ -27,8 +33,9 @@ export function isForWrap (get: (key: string) => unknown): boolean {
 }
 
 /**
- * Whether the current `set` may come from `wrap()`. In doubt it may, or a value of `wrap()` could outlive a removal: where the runtime does not tell who waits
- * for Keyv, and with `nonBlocking`, where nobody waits for cache-manager's `Promise.all`.
+ * Whether the current `set` may come from `wrap()`. In doubt it may, or a value of `wrap()` could outlive a removal:
+ * where the runtime does not tell who waits for Keyv, and with `nonBlocking`, where nobody waits for cache-manager's
+ * `Promise.all`.
  *
  * @param set - as `get` of {@link isForWrap}
  */
@@ -56,16 +63,20 @@ function callersOf (method: (...args: never[]) => unknown, count: number): Array
 }
 
 function namesOf (_trace: unknown, callers: NodeJS.CallSite[]): Array<string | null> {
-  return callers.filter(caller => !RUNTIME_FILE.test(caller.getFileName() ?? '')).map(caller => caller.getFunctionName())
+  return callers
+    .filter(caller => !RUNTIME_FILE.test(caller.getFileName() ?? ''))
+    .map(caller => caller.getFunctionName())
 }
 
 /**
- * Returns the data with ten times its remaining time. With `refreshThreshold`, `wrap()` renews a value whose time runs short. Only the key's owner sees the true time, so the others renew
- * the value only if the owner does not.
+ * Returns the data with ten times its remaining time. With `refreshThreshold`, `wrap()` renews a value whose time runs
+ * short. Only the key's owner sees the true time, so the others renew the value only if the owner does not.
  */
 export function withMoreTime (data: unknown): unknown {
   const later = (end: number): number => Date.now() + LONGER * (end - Date.now())
-  if (typeof data === 'string') return data.slice(0, -MAX_END_LENGTH) + data.slice(-MAX_END_LENGTH).replace(END, end => String(later(Number(end))))
+  if (typeof data === 'string') {
+    return data.slice(0, -MAX_END_LENGTH) + data.slice(-MAX_END_LENGTH).replace(END, end => String(later(Number(end))))
+  }
   const { expires } = Object(data) as { expires?: unknown }
   return typeof expires === 'number' ? { ...data as object, expires: later(expires) } : data
 }

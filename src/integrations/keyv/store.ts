@@ -8,7 +8,10 @@ import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
 import type { Claim, Group, GroupOptions } from '../../api/types/group.js'
 import type { Groupcache } from '../../api/types/groupcache.js'
 
-/** Milliseconds that others wait for a value that cache-manager makes, or LONGER times its last duration if that is more. The store is not told when the function fails. */
+/**
+ * Milliseconds that others wait for a value that cache-manager makes, or LONGER times its last duration if that is
+ * more. The store is not told when the function fails.
+ */
 const MAKING = 5_000
 const LONGER = 2
 /** Milliseconds for which this process does not wait again for a value that was not made in time. */
@@ -20,10 +23,16 @@ const MAX_CLAIMS = 1_000
 /** How many keys an iterator reads at a time. */
 const PAGE = 100
 const MAX_TAG_LENGTH = 255
-/** Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time since 1970. */
+/**
+ * Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time
+ * since 1970.
+ */
 const EARLIEST_DATE = 1e12
 
-export interface KeyvGroupcacheOptions extends Pick<GroupOptions<unknown>, 'maxBytes' | 'maxValueBytes' | 'hot' | 'copies'> {
+export interface KeyvGroupcacheOptions extends Pick<
+  GroupOptions<unknown>,
+  'maxBytes' | 'maxValueBytes' | 'hot' | 'copies'
+> {
   /** Name of the group. Stores with the same name share their values. @default 'keyv' */
   group?: string | undefined
 }
@@ -45,7 +54,10 @@ interface Making {
   readonly claim: Claim<unknown>
   readonly since: number
   readonly timer?: NodeJS.Timeout
-  /** False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for cache-manager, which does not tell. */
+  /**
+   * False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for
+   * cache-manager, which does not tell.
+   */
   isMade?: boolean
 }
 
@@ -107,14 +119,20 @@ export class KeyvGroupcache extends EventEmitter {
     return this.#namespaces.at(-1)
   }
 
-  /** Set by Keyv. Keyv 6 does not put its namespace into keys, so several Keyvs 6 that share a store all get the namespace of the last one. */
+  /**
+   * Set by Keyv. Keyv 6 does not put its namespace into keys, so several Keyvs 6 that share a store all get the
+   * namespace of the last one.
+   */
   set namespace (namespace: string | undefined) {
     // a Keyv may change its own namespace
     if (!this.#isTaken && this.#namespaces.length === 1) this.#namespaces = []
     this.#isTaken = false
     if (this.#namespaces.includes(namespace)) return
     if (this.#isForKeyv6 && this.#namespaces.length > 0) {
-      process.emitWarning(`several Keyvs share a store, and so the namespace ${show(namespace)}: give each Keyv a new KeyvGroupcache(cache)`, warningOf('GROUPCACHE_SHARED_STORE'))
+      process.emitWarning(
+        `several Keyvs share a store, and so the namespace ${show(namespace)}: give each Keyv a new KeyvGroupcache(cache)`,
+        warningOf('GROUPCACHE_SHARED_STORE')
+      )
       this.#namespaces = []
     }
     this.#namespaces.push(namespace)
@@ -161,14 +179,19 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   /**
-   * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody removes or sets the key meanwhile.
+   * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody
+   * removes or sets the key meanwhile.
    *
    * @returns nothing when there is a value
    * @internal
    */
   async begin (key: string): Promise<Begun | undefined> {
     const { namespace } = this
-    const id = this.#id(this.#isForKeyv6 || namespace === undefined || namespace === '' || key.startsWith(`${namespace}:`) ? key : `${namespace}:${key}`)
+    const id = this.#id(
+      this.#isForKeyv6 || namespace === undefined || namespace === '' || key.startsWith(`${namespace}:`)
+        ? key
+        : `${namespace}:${key}`
+    )
     const claim = await this.#group.claim(id)
     if ('value' in claim) return undefined
     const making: Making = { claim, since: performance.now(), isMade: false }
@@ -211,8 +234,9 @@ export class KeyvGroupcache extends EventEmitter {
   /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
   async set (key: string, value: unknown, end?: number): Promise<boolean> {
     const id = this.#id(key)
-    // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the older value of `wrap()` is dropped
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+    // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the
+    // older value of `wrap()` is dropped eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked
+    // for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const making = isOther ? undefined : this.#take(id)
     const since = making?.since ?? this.#late.get(id)
@@ -258,12 +282,18 @@ export class KeyvGroupcache extends EventEmitter {
     return await Promise.all(keys.map(key => this.has(key)))
   }
 
-  /** Removes the values of the namespace, or all values if there is no namespace. If Keyvs share the store, it cannot tell which one calls: it clears all their namespaces, and warns. */
+  /**
+   * Removes the values of the namespace, or all values if there is no namespace. If Keyvs share the store, it cannot
+   * tell which one calls: it clears all their namespaces, and warns.
+   */
   async clear (): Promise<void> {
     if (this.#namespaces.length > 1 && !this.#isWarned) {
       this.#isWarned = true
       const names = this.#namespaces.map(namespace => show(namespace)).join(', ')
-      process.emitWarning(`several Keyvs share a store, and so the namespaces ${names} are all cleared: give each Keyv a new KeyvGroupcache(cache)`, warningOf('GROUPCACHE_SHARED_STORE'))
+      process.emitWarning(
+        `several Keyvs share a store, and so the namespaces ${names} are all cleared: give each Keyv a new KeyvGroupcache(cache)`,
+        warningOf('GROUPCACHE_SHARED_STORE')
+      )
     }
     const tags = (this.#namespaces.length > 0 ? this.#namespaces : [undefined]).map(namespace => tagsOf(namespace)[0])
     await Promise.all(tags.map(tag => tag === undefined ? this.#group.clear() : this.#group.removeByTag(tag)))
@@ -274,7 +304,9 @@ export class KeyvGroupcache extends EventEmitter {
     let page: string[] = []
     const read = async (): Promise<Array<[string, unknown]>> => {
       const values = await this.#group.getMany(page)
-      return page.flatMap((id, i): Array<[string, unknown]> => values[i] === undefined ? [] : [[id.slice(prefix.length), values[i]]])
+      return page.flatMap((id, i): Array<[string, unknown]> =>
+        values[i] === undefined ? [] : [[id.slice(prefix.length), values[i]]]
+      )
     }
     for await (const id of this.#group.keys({ prefix })) {
       if (page.push(id) < PAGE) continue
@@ -303,7 +335,9 @@ export class KeyvGroupcache extends EventEmitter {
   /** Keyv 5 puts the namespace before the key. */
   #namespaceOf (key: string): string | undefined {
     if (this.#namespaces.length <= 1) return this.namespace
-    const [longest] = this.#namespaces.filter(namespace => key.startsWith(`${namespace}:`)).sort((a = '', b = '') => b.length - a.length)
+    const [longest] = this.#namespaces
+      .filter(namespace => key.startsWith(`${namespace}:`))
+      .sort((a = '', b = '') => b.length - a.length)
     return longest
   }
 }
@@ -317,6 +351,10 @@ function idOf (namespace: string | undefined, key: string): string {
 function tagsOf (namespace: string | undefined): string[] {
   if (namespace === undefined || namespace === '') return []
   const tag = encodeURIComponent(namespace)
-  if (tag.length > MAX_TAG_LENGTH) throw new RangeError(`namespace: expected at most ${MAX_TAG_LENGTH} characters when encoded for a URL, got ${tag.length}`)
+  if (tag.length > MAX_TAG_LENGTH) {
+    throw new RangeError(
+      `namespace: expected at most ${MAX_TAG_LENGTH} characters when encoded for a URL, got ${tag.length}`
+    )
+  }
   return [tag]
 }

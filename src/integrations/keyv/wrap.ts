@@ -1,4 +1,5 @@
-// A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that takes, and waiting callers notice a failure.
+// A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that
+// takes, and waiting callers notice a failure.
 
 import { messageOf, warningOf } from '../../api/errors.js'
 import { MAX_MAKING, isStore } from './store.js'
@@ -29,25 +30,34 @@ interface SharedCall { readonly value: Promise<unknown>, readonly until: number 
 const making = new WeakMap<object, Map<string, SharedCall>>()
 
 /**
- * Returns the value of a key, or else the result of `make`. `make` runs in one process of the cluster, and the others wait for it. When it fails, the next
- * process that waits runs its own.
+ * Returns the value of a key, or else the result of `make`. `make` runs in one process of the cluster, and the others
+ * wait for it. When it fails, the next process that waits runs its own.
  *
  * @param keyv - a Keyv whose store is a KeyvGroupcache
  * @throws what `make` throws
  */
-export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promise<T>, { ttl, refreshThreshold = 0 }: WrapOptions = {}): Promise<T> {
+export async function wrap<T> (
+  keyv: Wrapped,
+  key: string,
+  make: () => T | Promise<T>,
+  { ttl, refreshThreshold = 0 }: WrapOptions = {}
+): Promise<T> {
   const { store } = keyv
   if (!isStore(store)) refuse('keyv', 'one whose store is a KeyvGroupcache', store)
   const { group } = store
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
 
   /** A failed read counts as a miss: Keyv tells its listeners of the error. */
-  const look = async (): Promise<FoundEntry | undefined> => await keyv.getRaw(key).catch(() => undefined) as FoundEntry | undefined
+  const look = async (): Promise<FoundEntry | undefined> =>
+    (await keyv.getRaw(key).catch(() => undefined)) as FoundEntry | undefined
 
   /** If the claim fails, the value is made all the same. */
   const begin = async (): Promise<Begun | undefined> => await store.begin(key).catch(() => undefined)
 
-  /** Whether the old value is unchanged, or has merely expired. If it was removed meanwhile, the new one may come from the same old data, and is not kept. */
+  /**
+   * Whether the old value is unchanged, or has merely expired. If it was removed meanwhile, the new one may come from
+   * the same old data, and is not kept.
+   */
   async function isThere (old?: FoundEntry): Promise<boolean> {
     return old === undefined || Number(old.expires) <= Date.now() || (await look())?.expires === old.expires
   }
@@ -83,19 +93,31 @@ export async function wrap<T> (keyv: Wrapped, key: string, make: () => T | Promi
 
   const found = await look()
   if (found === undefined) return await makeOnce()
-  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) makeOnce(found).catch((err: unknown) => { tell(store, err) })
+  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) {
+    makeOnce(found).catch((err: unknown) => {
+      tell(store, err)
+    })
+  }
   return found.value as T
 }
 
 /** Stores that have warned of a failure that nobody listened for. */
 const warned = new WeakSet<object>()
 
-/** Emits an error to the Keyv's listeners. Without a listener Keyv 6 throws, and no caller waits here to catch that, so this warns once instead. */
+/**
+ * Emits an error to the Keyv's listeners. Without a listener Keyv 6 throws, and no caller waits here to catch that, so
+ * this warns once instead.
+ */
 function tell (store: KeyvGroupcache, err: unknown): void {
   try {
     store.emit('error', err)
   } catch {
-    if (!warned.has(store)) process.emitWarning(`wrap() could not make a value anew, and keyv.on('error') hears of each such failure: ${messageOf(err)}`, warningOf('GROUPCACHE_LOADER_FAILS'))
+    if (!warned.has(store)) {
+      process.emitWarning(
+        `wrap() could not make a value anew, and keyv.on('error') hears of each such failure: ${messageOf(err)}`,
+        warningOf('GROUPCACHE_LOADER_FAILS')
+      )
+    }
     warned.add(store)
   }
 }

@@ -1,4 +1,5 @@
-// Next.js's `cacheHandler`, for pages and the answers of route handlers and of fetch. The file begins with the parts of Next.js's types that the handlers use: Next.js is not imported.
+// Next.js's `cacheHandler`, for pages and the answers of route handlers and of fetch. The file begins with the parts of
+// Next.js's types that the handlers use: Next.js is not imported.
 
 import { readFile, stat } from 'node:fs/promises'
 import { join, sep } from 'node:path'
@@ -57,13 +58,19 @@ export interface UseCacheEntry {
 
 /** The header that lists a page's tags, separated by commas. */
 const TAGS_HEADER = 'x-next-cache-tags'
-/** Milliseconds that other processes wait for the first render of a route, and for the first fetch of an address. Short, because Next.js sets nothing if that fails. */
+/**
+ * Milliseconds that other processes wait for the first render of a route, and for the first fetch of an address. Short,
+ * because Next.js sets nothing if that fails.
+ */
 const RENDERING = 500
 const FETCHING = 150
 
 interface PageEntry extends Stamped, FoundPage {}
 
-/** The `madeAt` of each value that was handed to Next.js: if renewing a page fails, Next.js sets the previous value once more. */
+/**
+ * The `madeAt` of each value that was handed to Next.js: if renewing a page fails, Next.js sets the previous value once
+ * more.
+ */
 const shown = new WeakMap<NextValue, number>()
 
 export interface NextCacheHandler {
@@ -85,16 +92,26 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const site = current()
       const onDisk = async (): Promise<PageEntry | undefined> => {
         const found = this.#folder === undefined ? undefined : await builtPage(this.#folder, key, context)
-        // a newer version of the page may have been lost with its process, so a built page past its lifetime is not shown again
-        return found === undefined || isOver(found, found.cacheControl?.revalidate) ? undefined : { ...found, madeAt: found.lastModified }
+        // a newer version of the page may have been lost with its process, so a built page past its lifetime is not
+        // shown again
+        return found === undefined || isOver(found, found.cacheControl?.revalidate)
+          ? undefined
+          : { ...found, madeAt: found.lastModified }
       }
       if (site === undefined) return await onDisk() ?? null
       const { entries, revalidations } = site
       await revalidations.caughtUp()
       const isFetch = context.kind === 'FETCH'
       const id = await this.#id(key, isFetch)
-      const isGood = (entry: PageEntry): boolean => !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isOver(entry, entry.cacheControl?.expire)
-      const entry = await entries.get<PageEntry>(id, isGood, isFetch ? { sort: `fetch ${folderOf(context.fetchUrl ?? '')}`, patience: FETCHING } : { sort: `page ${folderOf(key)}`, patience: RENDERING, otherwise: onDisk })
+      const isGood = (entry: PageEntry): boolean =>
+        !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isOver(entry, entry.cacheControl?.expire)
+      const entry = await entries.get<PageEntry>(
+        id,
+        isGood,
+        isFetch
+          ? { sort: `fetch ${folderOf(context.fetchUrl ?? '')}`, patience: FETCHING }
+          : { sort: `page ${folderOf(key)}`, patience: RENDERING, otherwise: onDisk }
+      )
       if (entry === undefined) return null
       const lifetime = isFetch ? context.revalidate || entry.value?.revalidate : entry.cacheControl?.revalidate
       const tags = tagsOf(entry, context)
@@ -102,20 +119,31 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const isFresh = !isRevalidated && !isOver(entry, lifetime)
       const isLent = !isFresh && !await entries.mayRenew(id, entry)
       if (isLent) revalidations.lend(tags, entry.madeAt)
-      // an entry that another caller renews must look fresh to Next.js. So must a fresh page: before 15.3, Next.js assumes a lifetime of one second for pages that this process has not rendered
+      // an entry that another caller renews must look fresh to Next.js. So must a fresh page: before 15.3, Next.js
+      // assumes a lifetime of one second for pages that this process has not rendered
       const isNew = isLent || (isFresh && !isFetch)
       const answer = isNew ? { ...entry, lastModified: Date.now() } : isRevalidated ? asOld(entry, lifetime) : entry
-      if (!isFetch && this.#folder !== undefined && answer.cacheControl !== undefined) tellLifetime(this.#folder, key, answer.cacheControl)
+      if (!isFetch && this.#folder !== undefined && answer.cacheControl !== undefined) {
+        tellLifetime(this.#folder, key, answer.cacheControl)
+      }
       return copyOf(answer)
     }
 
-    async set (key: string, value: NextValue | null, { fetchCache = false, cacheControl, revalidate }: SetContext = {}): Promise<void> {
+    async set (
+      key: string,
+      value: NextValue | null,
+      { fetchCache = false, cacheControl, revalidate }: SetContext = {}
+    ): Promise<void> {
       const control = cacheControl ?? (revalidate === undefined || fetchCache ? undefined : { revalidate })
-      await current()?.entries.set(await this.#id(key, fetchCache), { value, lastModified: Date.now(), cacheControl: control }, {
-        ttl: ttlOf(control?.expire),
-        tags: tagsOf({ value }),
-        madeAt: value === null ? undefined : shown.get(value)
-      })
+      await current()?.entries.set(
+        await this.#id(key, fetchCache),
+        { value, lastModified: Date.now(), cacheControl: control },
+        {
+          ttl: ttlOf(control?.expire),
+          tags: tagsOf({ value }),
+          madeAt: value === null ? undefined : shown.get(value)
+        }
+      )
     }
 
     async revalidateTag (tags: string | readonly string[], durations?: { expire?: number | undefined }): Promise<void> {
@@ -132,13 +160,19 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
   }
 }
 
-/** Pages of one folder or route take about equally long, and so do fetches of one folder. Since Next.js 16.5 a page's key has its route before `/$/`. */
+/**
+ * Pages of one folder or route take about equally long, and so do fetches of one folder. Since Next.js 16.5 a page's
+ * key has its route before `/$/`.
+ */
 function folderOf (path: string): string {
   const [route = '', isOfRoute] = path.split('/$/')
   return isOfRoute === undefined ? path.slice(0, path.lastIndexOf('/')) : route
 }
 
-function tagsOf ({ value }: Pick<FoundPage, 'value'>, { kind, tags = [], softTags = [] }: GetContext = {}): readonly string[] {
+function tagsOf (
+  { value }: Pick<FoundPage, 'value'>,
+  { kind, tags = [], softTags = [] }: GetContext = {}
+): readonly string[] {
   if (kind === 'FETCH') return [...tags, ...softTags]
   const header = value?.headers?.[TAGS_HEADER]
   return typeof header === 'string' ? header.split(',') : []
@@ -152,12 +186,20 @@ function isOver ({ lastModified }: FoundPage, seconds: number | false | undefine
 /** Makes an entry look older than its lifetime, so that Next.js serves it once more and renews it. */
 function asOld (found: PageEntry, lifetime: CacheControl['revalidate']): PageEntry {
   if (found.value?.kind === 'FETCH') return { ...found, lastModified: Date.now() - (Number(lifetime) + 1) * SECOND }
-  return { ...found, lastModified: Math.min(found.lastModified, Date.now() - 2 * SECOND), cacheControl: { ...found.cacheControl, revalidate: 1 } }
+  return {
+    ...found,
+    lastModified: Math.min(found.lastModified, Date.now() - 2 * SECOND),
+    cacheControl: { ...found.cacheControl, revalidate: 1 }
+  }
 }
 
-/** Copies an entry for Next.js, which changes headers, while all requests share the cached one. Converts `lastModified` to Next.js's clock, which does not follow when the system's is set. */
+/**
+ * Copies an entry for Next.js, which changes headers, while all requests share the cached one. Converts `lastModified`
+ * to Next.js's clock, which does not follow when the system's is set.
+ */
 function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
-  const copy = value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
+  const copy =
+    value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
   if (copy !== null) shown.set(copy, madeAt)
   return { cacheControl, lastModified: lastModified + clockOfNext(), value: copy }
 }
@@ -177,7 +219,9 @@ interface Meta {
 
 interface Manifest {
   readonly deploymentId?: string
-  readonly routes?: Readonly<Record<string, { readonly initialRevalidateSeconds?: number | false, readonly initialExpireSeconds?: number }>>
+  readonly routes?: Readonly<
+    Record<string, { readonly initialRevalidateSeconds?: number | false; readonly initialExpireSeconds?: number }>
+  >
 }
 
 const FOLDERS: Readonly<Record<string, string>> = { APP_PAGE: 'app', APP_ROUTE: 'app', PAGES: 'pages' }
@@ -209,13 +253,23 @@ async function readBuild (serverDistDir: string): Promise<Build> {
 async function builtPage (serverDistDir: string, key: string, context: GetContext): Promise<FoundPage | undefined> {
   const folder = FOLDERS[context.kind ?? '']
   if (folder === undefined) return undefined
-  // Next.js 16.5 puts the route's hash before the path: /route-cache/APP_PAGE/…/$/path. Its files are in a folder of that name or, mostly, where older versions have them
+  // Next.js 16.5 puts the route's hash before the path: /route-cache/APP_PAGE/…/$/path. Its files are in a folder of
+  // that name or, mostly, where older versions have them
   const path = key.startsWith('/route-cache/') ? key.slice(key.indexOf('/$/') + 2) : key
-  const found = (path === key ? undefined : await pageIn(serverDistDir, key, key, context)) ?? await pageIn(join(serverDistDir, folder), path, key, context)
-  return found === undefined || found.cacheControl !== undefined ? found : { ...found, cacheControl: await builtLifetime(serverDistDir, path) }
+  const found =
+    (path === key ? undefined : await pageIn(serverDistDir, key, key, context)) ??
+    (await pageIn(join(serverDistDir, folder), path, key, context))
+  return found === undefined || found.cacheControl !== undefined
+    ? found
+    : { ...found, cacheControl: await builtLifetime(serverDistDir, path) }
 }
 
-async function pageIn (root: string, path: string, key: string, { kind = '', isFallback = false, isRoutePPREnabled = false }: GetContext): Promise<FoundPage | undefined> {
+async function pageIn (
+  root: string,
+  path: string,
+  key: string,
+  { kind = '', isFallback = false, isRoutePPREnabled = false }: GetContext
+): Promise<FoundPage | undefined> {
   const file = join(root, path)
   if (!file.startsWith(root + sep)) return undefined
   const metaText = await read(`${file}.meta`)
@@ -230,7 +284,11 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
   const body = await read(main)
   if (body === undefined) return undefined
   const lastModified = meta?.routeCacheLastModified ?? (await stat(main)).mtimeMs
-  const found = (value: object): FoundPage => ({ lastModified, cacheControl: meta?.cacheControl, value: { kind, headers: headers as never, status, ...value } as never })
+  const found = (value: object): FoundPage => ({
+    lastModified,
+    cacheControl: meta?.cacheControl,
+    value: { kind, headers: headers as never, status, ...value } as never
+  })
 
   if (kind === 'APP_ROUTE') return found({ body })
   if (kind === 'PAGES') {
@@ -241,8 +299,11 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
   const wantsData = !isFallback && !(isRoutePPREnabled && postponed !== undefined)
   const rscData = wantsData ? await read(`${file}.rsc`) : undefined
   if (wantsData && rscData === undefined) return undefined
-  const segments = await Promise.all((segmentPaths ?? []).map(async segment => [segment, await read(`${file}.segments${segment}.segment.rsc`)] as const))
-  const segmentData = segmentPaths === undefined ? undefined : new Map(segments.filter(([, bytes]) => bytes !== undefined))
+  const segments = await Promise.all(
+    (segmentPaths ?? []).map(async segment => [segment, await read(`${file}.segments${segment}.segment.rsc`)] as const)
+  )
+  const segmentData =
+    segmentPaths === undefined ? undefined : new Map(segments.filter(([, bytes]) => bytes !== undefined))
   return found({ html: body.toString(), rscData, postponed, segmentData })
 }
 
@@ -250,7 +311,9 @@ async function pageIn (root: string, path: string, key: string, { kind = '', isF
 async function builtLifetime (serverDistDir: string, path: string): Promise<CacheControl | undefined> {
   const { routes } = await buildOf(serverDistDir)
   const route = routes?.[path === '/index' ? '/' : path]
-  return route === undefined ? undefined : { revalidate: route.initialRevalidateSeconds, expire: route.initialExpireSeconds }
+  return route === undefined
+    ? undefined
+    : { revalidate: route.initialRevalidateSeconds, expire: route.initialExpireSeconds }
 }
 
 /** @returns undefined if the file does not exist */

@@ -1,5 +1,6 @@
-// `groupcache/next` in code for Next.js's edge runtime, which has no TCP: the handlers keep nothing there. Next.js bundles them into each middleware and each
-// edge route. Revalidations of such a route reach the others by the `cacheHandler` of the Node.js process that runs it.
+// `groupcache/next` in code for Next.js's edge runtime, which has no TCP: the handlers keep nothing there. Next.js
+// bundles them into each middleware and each edge route. Revalidations of such a route reach the others by the
+// `cacheHandler` of the Node.js process that runs it.
 
 import type { NextCacheHandler } from './cache-handler.js'
 import type { UseCacheHandler } from './use-cache-handler.js'

@@ -1,7 +1,8 @@
-// Keeps the entries of Next.js in a group of the cluster. If several processes want to make the same entry at once, the first makes it, and the others wait.
+// Keeps the entries of Next.js in a group of the cluster. If several processes want to make the same entry at once, the
+// first makes it, and the others wait.
 //
-//   get() finds nothing good ──► it claims `made …` ──► Next.js makes the entry, and set() stores it ──► the others have it
-//                                                 └──► nobody stores it: they make it, too, as soon as it takes longer than its sort does as a rule
+//   get() finds nothing good ──► it claims `made …` ──► Next.js makes the entry, and set() stores it ──► the others
+//   have it └──► nobody stores it: they make it, too, as soon as it takes longer than its sort does as a rule
 
 import { LRUCache } from 'lru-cache'
 import { randomUUID } from 'node:crypto'
@@ -20,14 +21,22 @@ const MADE = 60_000
 const NOT_STORED = 3_600_000
 /** Milliseconds for which the cluster remembers that making an entry failed, so that all waiting callers hear of it. */
 const FAILED = 1_000
-/** Milliseconds that one process has to renew a stale entry, which is served meanwhile. Then another may try: Next.js renews nothing for a prefetch. */
+/**
+ * Milliseconds that one process has to renew a stale entry, which is served meanwhile. Then another may try: Next.js
+ * renews nothing for a prefetch.
+ */
 const RENEWAL = 5_000
-/** The most entries in the making that this process tracks, and the milliseconds for which it remembers when each began. */
+/**
+ * The most entries in the making that this process tracks, and the milliseconds for which it remembers when each began.
+ */
 const MAX_BEGUN = 10_000
 const BEGUN = 600_000
 /** The most sorts of entries whose duration this process remembers. */
 const MAX_SORTS = 1_000
-/** Others wait for an entry LONGER times as long as the last one of its sort took, and at most MAX_PATIENCE milliseconds. */
+/**
+ * Others wait for an entry LONGER times as long as the last one of its sort took, and at most MAX_PATIENCE
+ * milliseconds.
+ */
 const LONGER = 2
 const MAX_PATIENCE = 10_000
 /** Milliseconds to wait while another process stores an entry under the same key. */
@@ -43,7 +52,10 @@ export interface Stamped {
 export interface LookupOptions<E> {
   /** Entries of one sort take about as long. */
   readonly sort: string
-  /** Milliseconds to wait for an entry that another process is making. The wait is longer if the last entry of its sort was slow. */
+  /**
+   * Milliseconds to wait for an entry that another process is making. The wait is longer if the last entry of its sort
+   * was slow.
+   */
   readonly patience: number
   /** Next.js reports it when making the entry fails, so callers in the process that makes it can wait as well. */
   readonly isTold?: boolean | undefined
@@ -63,8 +75,19 @@ export interface StoreOptions {
   readonly madeAt?: number | undefined
 }
 
-/** `since`: the start, by `performance.now()`. `asked`: the last `get` of the entry, by {@link Clock.now}. `vain`: the name of a claim that produced no entry. */
-interface BegunEntry { readonly at: number, readonly since: number, readonly asked: number, readonly sort?: string, readonly claim?: Claim<unknown>, readonly timer?: Timer, readonly vain?: string }
+/**
+ * `since`: the start, by `performance.now()`. `asked`: the last `get` of the entry, by {@link Clock.now}. `vain`: the
+ * name of a claim that produced no entry.
+ */
+interface BegunEntry {
+  readonly at: number
+  readonly since: number
+  readonly asked: number
+  readonly sort?: string
+  readonly claim?: Claim<unknown>
+  readonly timer?: Timer
+  readonly vain?: string
+}
 
 export class Entries {
   readonly #group: Group<unknown>
@@ -73,13 +96,21 @@ export class Entries {
   /** Milliseconds that the last entry of each sort took. */
   readonly #took = new LRUCache<string, number>({ max: MAX_SORTS })
 
-  constructor (cache: Groupcache, revalidations: Pick<Revalidations, 'now' | 'madeAt'>, { maxBytes }: Pick<GroupcacheInit, 'maxBytes'> = {}) {
+  constructor (
+    cache: Groupcache,
+    revalidations: Pick<Revalidations, 'now' | 'madeAt'>,
+    { maxBytes }: Pick<GroupcacheInit, 'maxBytes'> = {}
+  ) {
     this.#group = cache.group('next entries', { maxBytes })
     this.#revalidations = revalidations
   }
 
   /** A caller that gets nothing is expected to make the entry and `set` it. */
-  async get<E extends Stamped> (key: string, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
+  async get<E extends Stamped>(
+    key: string,
+    isGood: (entry: E) => boolean,
+    search: LookupOptions<E>
+  ): Promise<E | undefined> {
     const { sort, otherwise } = search
     try {
       let known = await this.#read<E>(key)
@@ -87,7 +118,8 @@ export class Entries {
       if (known === undefined && otherwise !== undefined) {
         const found = await otherwise()
         // stores the entry that was found, unless another caller has set a newer one meanwhile
-        known = found !== undefined && isGood(found) ? await this.#group.getOrSet<E>(`entry ${key}`, () => found) : found
+        known =
+          found !== undefined && isGood(found) ? await this.#group.getOrSet<E>(`entry ${key}`, () => found) : found
       }
       if (known !== undefined && isGood(known)) return known
       if (search.storing !== undefined) {
@@ -107,7 +139,11 @@ export class Entries {
     const begun = this.#take(key)
     const took = begun === undefined ? undefined : Math.round(systemClock.now() - begun.asked)
     if (begun?.sort !== undefined && took !== undefined) this.#took.set(begun.sort, took)
-    const at = madeAt ?? this.#revalidations.madeAt(tags, begun?.since ?? since ?? Infinity) ?? begun?.at ?? this.#revalidations.now(since)
+    const at =
+      madeAt ??
+      this.#revalidations.madeAt(tags, begun?.since ?? since ?? Infinity) ??
+      begun?.at ??
+      this.#revalidations.now(since)
     try {
       await this.#store(key, { ...entry, madeAt: at, took }, ttl === undefined ? {} : { ttl })
       // the entry was stored after all: shorten the life of the mark that keeps others from waiting for it
@@ -134,7 +170,9 @@ export class Entries {
         return true
       }, { ttl: RENEWAL })
     } catch (err) {
-      if ((err as Error).name !== 'NotStartedError') warn(`${key} is made anew without asking others: ${messageOf(err)}`)
+      if ((err as Error).name !== 'NotStartedError') {
+        warn(`${key} is made anew without asking others: ${messageOf(err)}`)
+      }
       isFirst = true
     }
     if (isFirst) this.#note(key, madeAt, {})
@@ -149,7 +187,10 @@ export class Entries {
     return await this.#group.get(`entry ${key}`) as E | undefined
   }
 
-  /** An entry that was begun earlier never replaces one begun later: only one process at a time compares with the stored entry and replaces it. */
+  /**
+   * An entry that was begun earlier never replaces one begun later: only one process at a time compares with the stored
+   * entry and replaces it.
+   */
   async #store (key: string, entry: Stamped, options: { ttl?: number }): Promise<void> {
     const turn = await this.#group.claim(`turn ${key}`, { timeout: STORING })
     try {
@@ -160,8 +201,16 @@ export class Entries {
     }
   }
 
-  /** @param madeAt - of the outdated entry. It is part of the claim's name, so that the claim of an earlier version is not mistaken for this one */
-  async #begin<E> (key: string, madeAt: number, isGood: (entry: E) => boolean, search: LookupOptions<E>): Promise<E | undefined> {
+  /**
+   * @param madeAt - of the outdated entry. It is part of the claim's name, so that the claim of an earlier version is
+   * not mistaken for this one
+   */
+  async #begin<E>(
+    key: string,
+    madeAt: number,
+    isGood: (entry: E) => boolean,
+    search: LookupOptions<E>
+  ): Promise<E | undefined> {
     // this process is making the entry, maybe for this very caller
     if (search.isTold !== true && this.#begun.get(key)?.claim !== undefined) return undefined
     const name = `made ${madeAt} ${key}`
@@ -183,7 +232,9 @@ export class Entries {
     const timer = systemClock.setTimeout(() => {
       const begun = this.#begun.get(key)
       // Next.js may still set the entry
-      if (begun?.claim === held) this.#begun.set(key, { at: begun.at, since: begun.since, asked: begun.asked, sort, vain: name })
+      if (begun?.claim === held) {
+        this.#begun.set(key, { at: begun.at, since: begun.since, asked: begun.asked, sort, vain: name })
+      }
       // the next caller that looks for the entry does not wait
       held.set(true, { ttl: NOT_STORED }).catch((err: unknown) => { warn(`${key}: ${messageOf(err)}`) })
     }, timeout)
@@ -191,10 +242,15 @@ export class Entries {
     return undefined
   }
 
-  /** Records that this process begins an entry. @param madeAt - of the entry that is replaced. Work begun before then has ended; work begun since may still be set, so its start is kept */
+  /**
+   * Records that this process begins an entry.
+   * @param madeAt - of the entry that is replaced. Work begun before then has ended; work begun since may still be set,
+   * so its start is kept
+   */
   #note (key: string, madeAt: number, what: Omit<BegunEntry, 'at' | 'since' | 'asked'>): void {
     const before = this.#begun.get(key)
-    const { at, since } = before !== undefined && before.at > madeAt ? before : { at: this.#revalidations.now(), since: performance.now() }
+    const { at, since } =
+      before !== undefined && before.at > madeAt ? before : { at: this.#revalidations.now(), since: performance.now() }
     this.#begun.set(key, { at, since, asked: systemClock.now(), ...what })
   }
 
@@ -222,12 +278,30 @@ export class Site {
 /** The memory limit for entries in each process of a build. */
 const MAX_FETCHED_BYTES = 50 * 1024 * 1024
 
-/** The site during `next build`, which has no member. Each process of the build keeps what one page has fetched, so that its other pages need not fetch it again. */
+/**
+ * The site during `next build`, which has no member. Each process of the build keeps what one page has fetched, so that
+ * its other pages need not fetch it again.
+ */
 export class BuildSite {
-  readonly #made = new LRUCache<string, Stamped>({ maxSize: MAX_FETCHED_BYTES, sizeCalculation: entry => serialize(entry).byteLength })
-  readonly revalidations = { isExpired: () => false, isStale: () => false, caughtUp: async () => {}, revalidate: async () => {}, lend () {} }
+  readonly #made = new LRUCache<string, Stamped>({
+    maxSize: MAX_FETCHED_BYTES,
+    sizeCalculation: entry => serialize(entry).byteLength
+  })
+
+  readonly revalidations = {
+    isExpired: () => false,
+    isStale: () => false,
+    caughtUp: async () => {},
+    revalidate: async () => {},
+    lend () {}
+  }
+
   readonly entries = {
-    get: async <E extends Stamped> (key: string, isGood: (entry: E) => boolean, { otherwise }: LookupOptions<E>): Promise<E | undefined> => {
+    get: async <E extends Stamped>(
+      key: string,
+      isGood: (entry: E) => boolean,
+      { otherwise }: LookupOptions<E>
+    ): Promise<E | undefined> => {
       const made = this.#made.get(key) as E | undefined
       return made !== undefined && isGood(made) ? made : await otherwise?.()
     },
@@ -243,24 +317,34 @@ export class BuildSite {
 /** Returns undefined before `startMember()`. */
 export type CurrentSite = () => Site | BuildSite | undefined
 
-// When each tag was revalidated. Next.js names some tags of an entry only when it reads it, so every process knows the times of all of them: they are
-// compared in memory, and outlive a process that is killed.
+// When each tag was revalidated. Next.js names some tags of an entry only when it reads it, so every process knows the
+// times of all of them: they are compared in memory, and outlive a process that is killed.
 //
-//   revalidate() at A ──► each member notes the time, and says so ──► it resolves: no process takes what is older for fresh
+//   revalidate() at A ──► each member notes the time, and says so ──► it resolves: no process takes what is older for
+//   fresh
 //   a member joins    ──► each asks each for what it has noted since it was asked last
 //   B was frozen, or apart from A ──► B asks each before it answers from the cache
 //   A takes B for a member again  ──► B asks A once more: until then A told it of nothing
 
 const MAX_TAGS = 50_000
-/** The most tags of lent entries that this process remembers, and for how many milliseconds: no entry takes longer to make. */
+/**
+ * The most tags of lent entries that this process remembers, and for how many milliseconds: no entry takes longer to
+ * make.
+ */
 const MAX_LENT = 10_000
 const LENT = 600_000
-/** Milliseconds: a member has ANSWER to answer. While it remains a member it is asked again after each PAUSE, for PATIENCE in all. */
+/**
+ * Milliseconds: a member has ANSWER to answer. While it remains a member it is asked again after each PAUSE, for
+ * PATIENCE in all.
+ */
 const ANSWER = 2_000
 const PATIENCE = 15_000
 const PAUSE = 50
 
-/** Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are renewed, and are gone from `until` on. */
+/**
+ * Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are
+ * renewed, and are gone from `until` on.
+ */
 interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
 
 interface Noted extends TagTimes { readonly noted: number }
@@ -268,9 +352,17 @@ interface Noted extends TagTimes { readonly noted: number }
 /** `until` is null for Infinity, which JSON lacks. */
 type TagNote = readonly [tag: string, expired: number, stale: number, until: number | null]
 
-interface TagAnswer { readonly by: string, readonly now: number, readonly told: readonly TagNote[], readonly forgotten: number }
+interface TagAnswer {
+  readonly by: string
+  readonly now: number
+  readonly told: readonly TagNote[]
+  readonly forgotten: number
+}
 
-/** Tells a member of revalidations, or asks for all that it has noted `since` a time of its own clock. The member `by` wants to be asked in return. */
+/**
+ * Tells a member of revalidations, or asks for all that it has noted `since` a time of its own clock. The member `by`
+ * wants to be asked in return.
+ */
 type TagQuestion = { readonly tell: readonly TagNote[] } | { readonly since: number, readonly by?: string | undefined }
 
 const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
@@ -282,17 +374,27 @@ export class Revalidations {
   readonly #tags = new Map<string, Noted>()
   /** The latest revalidation time of any tag that was dropped. All entries made up to then count as expired. */
   #forgotten = 0
-  /** `since`: when this process last heard of a revalidation, by `performance.now()`. `latest`: the latest time of any revalidation. */
+  /**
+   * `since`: when this process last heard of a revalidation, by `performance.now()`. `latest`: the latest time of any
+   * revalidation.
+   */
   #heard = { since: 0, latest: 0 }
   /** For each tag: when an entry older than the tag's revalidation was last lent, and when that entry was made. */
-  readonly #lent = new LRUCache<string, { readonly since: number, readonly madeAt: number }>({ max: MAX_LENT, ttl: LENT })
+  readonly #lent = new LRUCache<string, { readonly since: number; readonly madeAt: number }>({
+    max: MAX_LENT,
+    ttl: LENT
+  })
+
   /** For each member, the time on its clock at its last answer. */
   readonly #asked = new Map<string, number>()
   /** The last result of `#steadyNow`. */
   #latestNow = 0
   /** Revalidations that have just begun: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()
-  /** The value of {@link GroupHandle.lapses} at which this process last asked the others, and the promise of that catch-up. */
+  /**
+   * The value of {@link GroupHandle.lapses} at which this process last asked the others, and the promise of that
+   * catch-up.
+   */
   #catchUp = { lapses: 0, done: Promise.resolve() }
 
   constructor (cache: Groupcache) {
@@ -306,22 +408,36 @@ export class Revalidations {
         return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as TagQuestion)
       }
     }) as GroupHandle<TagAnswer>
-    cache.addEventListener('ring:change', () => { void this.#learnOrWarn() })
-    cache.addEventListener('member:join', ({ detail }) => { if (!detail.self) void this.#learnOrWarn([detail], cache.peerId.toString()) })
+    cache.addEventListener('ring:change', () => {
+      void this.#learnOrWarn()
+    })
+    cache.addEventListener('member:join', ({ detail }) => {
+      if (!detail.self) void this.#learnOrWarn([detail], cache.peerId.toString())
+    })
   }
 
-  /** Resolves when this process knows what was revalidated while it was out of touch, or has waited long enough for a member that is silent. */
+  /**
+   * Resolves when this process knows what was revalidated while it was out of touch, or has waited long enough for a
+   * member that is silent.
+   */
   caughtUp (): Promise<void> {
     const { lapses } = this.#group
-    if (lapses !== this.#catchUp.lapses) this.#catchUp = { lapses, done: within(systemClock, ANSWER, this.#learnOrWarn(), () => {}) }
+    if (lapses !== this.#catchUp.lapses) {
+      this.#catchUp = { lapses, done: within(systemClock, ANSWER, this.#learnOrWarn(), () => {}) }
+    }
     return this.#catchUp.done
   }
 
   #learnOrWarn (from?: readonly Member[], by?: string): Promise<void> {
-    return this.learn(from, by).catch((err: unknown) => { warn(`revalidations of other members could not be asked for: ${messageOf(err)}`) })
+    return this.learn(from, by).catch((err: unknown) => {
+      warn(`revalidations of other members could not be asked for: ${messageOf(err)}`)
+    })
   }
 
-  /** Takes over the revalidations that other members know. @param by - the id of this member, if they are to ask it in return */
+  /**
+   * Takes over the revalidations that other members know.
+   * @param by - the id of this member, if they are to ask it in return
+   */
   async learn (from: readonly Member[] = this.#others(), by?: string): Promise<void> {
     await Promise.all(from.map(async member => {
       const id = member.peerId.toString()
@@ -336,7 +452,8 @@ export class Revalidations {
   }
 
   /**
-   * Once this resolves, no member treats earlier entries with these tags as fresh, and entries begun from then on count as newer.
+   * Once this resolves, no member treats earlier entries with these tags as fresh, and entries begun from then on count
+   * as newer.
    *
    * @param expire - seconds for which an entry is still served while it is renewed; absent = not at all
    */
@@ -363,7 +480,8 @@ export class Revalidations {
   }
 
   /**
-   * The time, but later than each revalidation that this process had heard of: an entry begun after one counts as newer, however the system's clock was set.
+   * The time, but later than each revalidation that this process had heard of: an entry begun after one counts as
+   * newer, however the system's clock was set.
    *
    * @param since - a past moment, by `performance.now()`, whose time is wanted instead of the present
    */
@@ -372,12 +490,18 @@ export class Revalidations {
     return since !== undefined && since < this.#heard.since ? time : Math.max(time, this.#heard.latest + 1)
   }
 
-  /** Records that a revalidated entry is served ("lent") while another caller renews it. Entries made from it count as equally old. */
+  /**
+   * Records that a revalidated entry is served ("lent") while another caller renews it. Entries made from it count as
+   * equally old.
+   */
   lend (tags: readonly string[], madeAt: number): void {
     for (const tag of tags) if (this.isStale([tag], madeAt)) this.#lent.set(tag, { since: performance.now(), madeAt })
   }
 
-  /** When the oldest entry was made that was lent under one of these tags since `since`, by `performance.now()`. Undefined if none was. */
+  /**
+   * When the oldest entry was made that was lent under one of these tags since `since`, by `performance.now()`.
+   * Undefined if none was.
+   */
   madeAt (tags: readonly string[], since: number): number | undefined {
     const times = tags.flatMap(tag => {
       const lent = this.#lent.get(tag)
@@ -396,7 +520,9 @@ export class Revalidations {
 
   #timesOf (tag: string): TagTimes {
     const times = this.#tags.get(tag) ?? NEVER
-    return times.until > Date.now() ? times : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
+    return times.until > Date.now()
+      ? times
+      : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
   }
 
   #note (told: readonly TagNote[]): void {
@@ -404,7 +530,11 @@ export class Revalidations {
     for (const [tag, expired, stale, until] of told) {
       this.#heard = { since: performance.now(), latest: Math.max(this.#heard.latest, expired, stale) }
       const known = this.#timesOf(tag)
-      const times = { expired: Math.max(known.expired, expired), stale: Math.max(known.stale, stale), until: Math.min(known.until, until ?? Infinity) }
+      const times = {
+        expired: Math.max(known.expired, expired),
+        stale: Math.max(known.stale, stale),
+        until: Math.min(known.until, until ?? Infinity)
+      }
       // skip a note that changes nothing, or members would tell each other of it again and again
       if (times.expired === known.expired && times.stale === known.stale && times.until === known.until) continue
       this.#tags.delete(tag)
@@ -420,13 +550,22 @@ export class Revalidations {
   #answer (question: TagQuestion): TagAnswer {
     const now = this.#steadyNow()
     const told: TagNote[] = []
-    if ('by' in question) void this.#learnOrWarn(this.#others().filter(member => member.peerId.toString() === question.by))
+    if ('by' in question) {
+      void this.#learnOrWarn(this.#others().filter(member => member.peerId.toString() === question.by))
+    }
     if ('tell' in question) this.#note(question.tell)
-    else for (const [tag, { expired, stale, until, noted }] of this.#tags) if (noted >= question.since) told.push([tag, expired, stale, until === Infinity ? null : until])
+    else {
+      for (const [tag, { expired, stale, until, noted }] of this.#tags) {
+        if (noted >= question.since) told.push([tag, expired, stale, until === Infinity ? null : until])
+      }
+    }
     return { by: this.#cache.peerId.toString(), now, told, forgotten: this.#forgotten }
   }
 
-  /** The time, which never goes back: a member that asks for all notes since its last question would miss those made after the system's clock was set back. */
+  /**
+   * The time, which never goes back: a member that asks for all notes since its last question would miss those made
+   * after the system's clock was set back.
+   */
   #steadyNow (): number {
     this.#latestNow = Math.max(this.#latestNow, Date.now())
     return this.#latestNow

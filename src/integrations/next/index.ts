@@ -1,8 +1,8 @@
 /**
  * @packageDocumentation
  *
- * One cache for all instances of a Next.js site: pages, route handlers, `fetch`, `"use cache"`, and their revalidation. docs/with-your-framework.md has
- * the files that a site needs.
+ * One cache for all instances of a Next.js site: pages, route handlers, `fetch`, `"use cache"`, and their revalidation.
+ * docs/with-your-framework.md has the files that a site needs.
  */
 
 import '../../util/polyfills.js'

@@ -1,7 +1,8 @@
 // Lifetimes and clocks as Next.js has them.
 //
-// Next.js before 16.2 looks up how long a page lives among the pages that its own process has rendered. Without that it sends no `Cache-Control`, and a CDN
-// keeps nothing. Later versions take it from the entry, and put it into the same table.
+// Next.js before 16.2 looks up how long a page lives among the pages that its own process has rendered. Without that it
+// sends no `Cache-Control`, and a CDN keeps nothing. Later versions take it from the entry, and put it into the same
+// table.
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -42,10 +43,14 @@ export function tellLifetime (serverDistDir: string, key: string, control: Cache
 /** @returns nothing in a version that has no such table */
 function tableOf (serverDistDir: string): Table | undefined {
   try {
-    const { SharedCacheControls } = createRequire(join(serverDistDir, 'page.js'))(TABLE) as { SharedCacheControls?: { cacheControls?: Table } }
+    const { SharedCacheControls } = createRequire(join(serverDistDir, 'page.js'))(TABLE) as {
+      SharedCacheControls?: { cacheControls?: Table }
+    }
     return SharedCacheControls?.cacheControls
   } catch (err) {
-    if (['MODULE_NOT_FOUND', 'ERR_PACKAGE_PATH_NOT_EXPORTED'].includes((err as NodeJS.ErrnoException).code ?? '')) return undefined
+    if (['MODULE_NOT_FOUND', 'ERR_PACKAGE_PATH_NOT_EXPORTED'].includes((err as NodeJS.ErrnoException).code ?? '')) {
+      return undefined
+    }
     throw err
   }
 }

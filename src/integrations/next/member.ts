@@ -9,7 +9,9 @@ import { BuildSite, Site, warn } from './entries.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from '../../api/types/groupcache.js'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
-/** Milliseconds to wait for the first other member: this process should know its revalidations before the first request. */
+/**
+ * Milliseconds to wait for the first other member: this process should know its revalidations before the first request.
+ */
 const FINDING = 2_000
 
 interface Shared { starting?: Promise<StandaloneGroupcache> | undefined, site?: Site | BuildSite | undefined }
@@ -33,11 +35,12 @@ export function currentSite (): Site | BuildSite | undefined {
 }
 
 /**
- * Makes this process a member. To be called in `register()` of `instrumentation.js`; later calls return the same member. SIGTERM and SIGINT reach
- * Next.js only after the member has handed over its values.
+ * Makes this process a member. To be called in `register()` of `instrumentation.js`; later calls return the same
+ * member. SIGTERM and SIGINT reach Next.js only after the member has handed over its values.
  *
- * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default to 64 MiB. Absent options come
- * from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`, `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
+ * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default
+ * to 64 MiB. Absent options come from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`,
+ * `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
  * @returns nothing while `next build` runs
  * @throws what `createGroupcache` throws
  */
@@ -54,9 +57,16 @@ export async function startMember (options: GroupcacheOptions = {}): Promise<Sta
 
 async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache> {
   // developers on one network must not share a cache: each has a database of their own
-  const isAlone = process.env.NODE_ENV === 'development' && options.discovery === undefined && process.env.GROUPCACHE_CONFIG === undefined && process.env.GROUPCACHE_DISCOVERY === undefined
+  const isAlone =
+    process.env.NODE_ENV === 'development' &&
+    options.discovery === undefined &&
+    process.env.GROUPCACHE_CONFIG === undefined &&
+    process.env.GROUPCACHE_DISCOVERY === undefined
   const env = isAlone ? { ...process.env, GROUPCACHE_DISCOVERY: 'none' } : process.env
-  const { node, maxBytes } = await serveOptions({ flags: {}, args: [] }, { env, isTerminal: false, print () {}, signal: new AbortController().signal })
+  const { node, maxBytes } = await serveOptions(
+    { flags: {}, args: [] },
+    { env, isTerminal: false, print () {}, signal: new AbortController().signal }
+  )
   const cache = await createGroupcache({ ...node, ...options })
   const site = new Site(cache, { maxBytes: options.maxBytes ?? maxBytes })
   stopBeforeOthers(cache)
@@ -71,20 +81,35 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
   return cache
 }
 
-/** Next.js ends the process some milliseconds after a signal. So this holds the signal back from other listeners until the member has stopped, or a repeated SIGINT insists. */
+/**
+ * Next.js ends the process some milliseconds after a signal. So this holds the signal back from other listeners until
+ * the member has stopped, or a repeated SIGINT insists.
+ */
 function stopBeforeOthers (cache: StandaloneGroupcache): void {
   // raw listeners, so that a `once` listener stays one
-  const held = SIGNALS.flatMap(signal => process.rawListeners(signal).map(listener => ({ signal, listener: listener as NodeJS.SignalsListener })))
+  const held = SIGNALS.flatMap(signal =>
+    process.rawListeners(signal).map(listener => ({ signal, listener: listener as NodeJS.SignalsListener }))
+  )
   const passOn = (signal: NodeJS.Signals): void => {
     if (!process.listeners(signal).includes(onSignal)) return
     for (const each of SIGNALS) process.off(each, onSignal)
     for (const each of held) process.on(each.signal, each.listener)
-    for (const each of held) if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
-    // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at work
+    for (const each of held) {
+      if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
+    }
+    // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at
+    // work
     if (!held.some(each => each.signal === signal)) endBy(signal)
   }
   const onSignal = stopListener(signal => {
-    cache.stop().catch((err: unknown) => { warn(`the member could not be stopped: ${messageOf(err)}`) }).finally(() => { passOn(signal) })
+    cache
+      .stop()
+      .catch((err: unknown) => {
+        warn(`the member could not be stopped: ${messageOf(err)}`)
+      })
+      .finally(() => {
+        passOn(signal)
+      })
   }, passOn)
   for (const { signal, listener } of held) process.off(signal, listener)
   for (const signal of SIGNALS) process.on(signal, onSignal)

@@ -4,7 +4,10 @@ import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
 import type { CurrentSite, Stamped } from './entries.js'
 import type { UseCacheEntry } from './cache-handler.js'
 
-/** Milliseconds that others wait for an entry, unless its last version was slow. This can be long, because Next.js reports it when a function fails. */
+/**
+ * Milliseconds that others wait for an entry, unless its last version was slow. This can be long, because Next.js
+ * reports it when a function fails.
+ */
 const PATIENCE = 5_000
 
 /** `timestamp` is by the system's clock, not by that of Next.js. */
@@ -34,7 +37,11 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       return
     }
     const ttl = ttlOf(made.expire)
-    await entries?.set(idOf(key), { ...made, timestamp: made.timestamp - clockOfNext() }, { ttl, tags: made.tags, since: made.timestamp - performance.timeOrigin })
+    await entries?.set(
+      idOf(key),
+      { ...made, timestamp: made.timestamp - clockOfNext() },
+      { ttl, tags: made.tags, since: made.timestamp - performance.timeOrigin }
+    )
   }
 
   return {
@@ -43,19 +50,33 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       if (site === undefined) return undefined
       const { entries, revalidations } = site
       await revalidations.caughtUp()
-      const isGood = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean => !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
-      const found = await entries.get<FunctionEntry>(idOf(key), isGood, { sort: idOf(key), patience: PATIENCE, isTold: true, storing: storing.get(key) })
+      const isGood = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean =>
+        !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
+      const found = await entries.get<FunctionEntry>(idOf(key), isGood, {
+        sort: idOf(key),
+        patience: PATIENCE,
+        isTold: true,
+        storing: storing.get(key)
+      })
       if (found === undefined) return undefined
       const { madeAt, bytes, took, timestamp, ...entry } = found
       const tags = [...entry.tags, ...softTags]
       const isRevalidated = revalidations.isStale(tags, madeAt)
       const lifetime = entry.revalidate * SECOND
-      const answer = { ...entry, tags: [...entry.tags], timestamp: timestamp + clockOfNext(), value: new Blob([bytes]).stream() }
+      const answer = {
+        ...entry,
+        tags: [...entry.tags],
+        timestamp: timestamp + clockOfNext(),
+        value: new Blob([bytes]).stream()
+      }
       if (!isRevalidated && timestamp + lifetime >= Date.now()) return answer
       // Next.js serves an entry that is past its lifetime, and renews it
-      if (lifetime <= 0 || await entries.mayRenew(idOf(key), found)) return isRevalidated ? { ...answer, revalidate: -1 } : answer
+      if (lifetime <= 0 || (await entries.mayRenew(idOf(key), found))) {
+        return isRevalidated ? { ...answer, revalidate: -1 } : answer
+      }
       revalidations.lend(tags, madeAt)
-      // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now: Next.js compares the timestamp with revalidations of this request
+      // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now:
+      // Next.js compares the timestamp with revalidations of this request
       return { ...answer, timestamp: Math.max(answer.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
     },
 

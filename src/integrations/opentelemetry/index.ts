@@ -1,6 +1,7 @@
 /**
- * Traces of gets, loads, requests between members and removals, as spans of OpenTelemetry. A get of another member's key is
- * one trace over both processes: the context travels with the request, and what a loader traces is part of its load.
+ * Traces of gets, loads, requests between members and removals, as spans of OpenTelemetry. A get of another member's
+ * key is one trace over both processes: the context travels with the request, and what a loader traces is part of its
+ * load.
  *
  * ```ts
  * import { traceGroupcache } from 'groupcache/opentelemetry'
@@ -19,7 +20,11 @@ import type { TraceChannels, Within } from '../../observability/tracing.js'
 export interface TraceInit {
   /** @default the global tracer provider */
   tracerProvider?: TracerProvider | undefined
-  /** Whether spans show keys, as `groupcache.key` and in the messages of errors. Keys may hold data that must not be in traces. @default false */
+  /**
+   * Whether spans show keys, as `groupcache.key` and in the messages of errors. Keys may hold data that must not be in
+   * traces.
+   * @default false
+   */
   keys?: boolean | undefined
 }
 
@@ -48,7 +53,15 @@ export function traceGroupcache ({ tracerProvider, keys = false }: TraceInit = {
       showsErrors: keys,
       isRun: true
     }),
-    makeSpans({ channel: GET_MANY, tracer, name: 'groupcache.getMany', kind: SpanKind.INTERNAL, attributes: ofMany, showsErrors: keys, isRun: true }),
+    makeSpans({
+      channel: GET_MANY,
+      tracer,
+      name: 'groupcache.getMany',
+      kind: SpanKind.INTERNAL,
+      attributes: ofMany,
+      showsErrors: keys,
+      isRun: true
+    }),
     makeSpans({
       channel: LOAD,
       tracer,
@@ -113,8 +126,22 @@ interface SpansInit<T extends object> {
   isRun: boolean
 }
 
-/** Makes a span for each start that `channel` reports, and ends it with that work. @returns a function that stops making spans */
-function makeSpans<T extends object> ({ channel, tracer, name, kind, attributes, parent = () => context.active(), onStart, atEnd, showsErrors, isRun }: SpansInit<T>): () => void {
+/**
+ * Makes a span for each start that `channel` reports, and ends it with that work.
+ * @returns a function that stops making spans
+ */
+function makeSpans<T extends object> ({
+  channel,
+  tracer,
+  name,
+  kind,
+  attributes,
+  parent = () => context.active(),
+  onStart,
+  atEnd,
+  showsErrors,
+  isRun
+}: SpansInit<T>): () => void {
   const spans = new WeakMap<T, Span>()
   const begin = (message: T & Within): void => {
     const within = parent(message)

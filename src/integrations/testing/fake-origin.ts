@@ -1,4 +1,5 @@
-// The origin behind the cache of a test: it counts the loads of each key, and its loads fail or wait when a test says so.
+// The origin behind the cache of a test: it counts the loads of each key, and its loads fail or wait when a test says
+// so.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../../api/errors.js'
@@ -6,7 +7,10 @@ import { functionOption, numberOption, objectOption, optionsObject, refuse } fro
 import type { LoadContext, ManyContext } from '../../api/types/group.js'
 
 export interface FakeOriginOptions<V> {
-  /** Makes the value of a key that has none from `set` or `values`. Throw in it for keys that do not exist. @default `value of ${key}` */
+  /**
+   * Makes the value of a key that has none from `set` or `values`. Throw in it for keys that do not exist.
+   * @default `value of ${key}`
+   */
   value?: ((key: string) => V) | undefined
   /** Values to begin with, by key. */
   values?: Readonly<Record<string, V>> | undefined
@@ -23,7 +27,10 @@ export interface HeldLoads {
 interface PlannedFailure { readonly error: unknown, left: number }
 interface Hold { readonly open: Promise<void>, readonly reached: () => void }
 
-/** A stand-in for a database. A load's result is fixed when the load begins, like that of a query whose answer is delayed on its way. */
+/**
+ * A stand-in for a database. A load's result is fixed when the load begins, like that of a query whose answer is
+ * delayed on its way.
+ */
 export class FakeOrigin<V> {
   readonly #value: (key: string) => V
   readonly #values: Map<string, V>
@@ -46,10 +53,15 @@ export class FakeOrigin<V> {
   }
 
   /** The `loadMany` for a group, also bound. A key that is told to fail does not affect the others. */
-  readonly loadMany = async (keys: readonly string[], context?: Pick<ManyContext, 'signal'>): Promise<Map<string, V | Error>> => {
+  readonly loadMany = async (
+    keys: readonly string[],
+    context?: Pick<ManyContext, 'signal'>
+  ): Promise<Map<string, V | Error>> => {
     this.#queries++
     const failed = (err: unknown): Error => err instanceof Error ? err : new Error(String(err), { cause: err })
-    return new Map(await Promise.all(keys.map(async key => [key, await this.#load(key, context?.signal).catch(failed)] as const)))
+    return new Map(
+      await Promise.all(keys.map(async key => [key, await this.#load(key, context?.signal).catch(failed)] as const))
+    )
   }
 
   async #load (key: string, signal: AbortSignal | undefined): Promise<V> {
@@ -92,15 +104,24 @@ export class FakeOrigin<V> {
     this.#queries = 0
   }
 
-  /** Changes the value of a key, like a write to a row. Caches do not notice until they are told to `remove` the key. */
+  /**
+   * Changes the value of a key, like a write to a row. Caches do not notice until they are told to `remove` the key.
+   */
   set (key: string, value: V): void {
     this.#values.set(checkKey(key), value)
   }
 
   /** Loads of a key that begin from now on fail with `error`, `times` of them at the most. */
-  fail (key: string, error: unknown = new Error(`the fake origin was told to fail ${key}`), options?: { times?: number }): void {
+  fail (
+    key: string,
+    error: unknown = new Error(`the fake origin was told to fail ${key}`),
+    options?: { times?: number }
+  ): void {
     const { times } = optionsObject<{ times?: number }>('options', options, ['times'])
-    this.#failures.set(checkKey(key), { error, left: numberOption('times', times, { fallback: Number.MAX_SAFE_INTEGER, min: 1, integer: true }) })
+    this.#failures.set(checkKey(key), {
+      error,
+      left: numberOption('times', times, { fallback: Number.MAX_SAFE_INTEGER, min: 1, integer: true })
+    })
   }
 
   /** Loads of a key do not fail any more. */
@@ -110,7 +131,9 @@ export class FakeOrigin<V> {
 
   /** Loads of a key that begin from now on wait until they are released, or their signal aborts. */
   hold (key: string): HeldLoads {
-    if (this.#gates.has(checkKey(key))) throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
+    if (this.#gates.has(checkKey(key))) {
+      throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
+    }
     const [open, reached] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const gate: Hold = { open: open.promise, reached: reached.resolve }
     this.#gates.set(key, gate)

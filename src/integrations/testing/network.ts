@@ -6,7 +6,19 @@ import { CODE_MEMORY, multiaddr } from '@multiformats/multiaddr'
 import { TypedEventEmitter } from 'main-event'
 import { setMaxListeners } from 'node:events'
 import { nextRound, rightAfter } from '../../util/clock.js'
-import type { ComponentLogger, Connection, CreateListenerOptions, DialTransportOptions, Listener, ListenerEvents, Logger, MessageStreamDirection, MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+import type {
+  ComponentLogger,
+  Connection,
+  CreateListenerOptions,
+  DialTransportOptions,
+  Listener,
+  ListenerEvents,
+  Logger,
+  MessageStreamDirection,
+  MultiaddrConnection,
+  Transport,
+  Upgrader
+} from '@libp2p/interface'
 import type { SendResult } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
@@ -53,14 +65,25 @@ export class MemoryNetwork {
     signal.throwIfAborted()
     const { accept } = to
     if (accept === undefined || !this.isOpen(from, to)) throw refusal(address)
-    const wire = new Wire({ from, to, isOpen: () => this.isOpen(from, to), log, onEnd: ended => { this.#wires.delete(ended) } })
+    const wire = new Wire({
+      from,
+      to,
+      isOpen: () => this.isOpen(from, to),
+      log,
+      onEnd: ended => {
+        this.#wires.delete(ended)
+      }
+    })
     this.#wires.add(wire)
     const [outbound, inbound] = wire.ends
     accept(inbound)
     return outbound
   }
 
-  /** Removes the process at a host: nothing listens there, and its peers see their connections end. Returns the host's own ends, which notice nothing yet. */
+  /**
+   * Removes the process at a host: nothing listens there, and its peers see their connections end. Returns the host's
+   * own ends, which notice nothing yet.
+   */
   remove (host: MemoryHost): WireEnd[] {
     host.accept = undefined
     const orphaned = [...this.#wires].filter(({ ends }) => ends.some(end => end.host === host))
@@ -71,7 +94,9 @@ export class MemoryNetwork {
   /** Hosts of different sides do not reach each other from now on. */
   partition (kind: PartitionKind): void {
     this.#partition = kind
-    if (kind === 'refused') for (const wire of this.#wires) if (!this.isOpen(wire.ends[0].host, wire.ends[1].host)) wire.reset()
+    if (kind === 'refused') {
+      for (const wire of this.#wires) if (!this.isOpen(wire.ends[0].host, wire.ends[1].host)) wire.reset()
+    }
     this.#mended()
   }
 
@@ -118,9 +143,9 @@ export interface WireInit {
 }
 
 /**
- * A connection between two members of one process: two ends, and what is on its way between them. As with TCP, bytes arrive in order and in a later
- * turn of the event loop, and an end that does not read holds up the other. Where the cable is cut nothing is lost: it waits until the cable is mended,
- * or until one end has given up.
+ * A connection between two members of one process: two ends, and what is on its way between them. As with TCP, bytes
+ * arrive in order and in a later turn of the event loop, and an end that does not read holds up the other. Where the
+ * cable is cut nothing is lost: it waits until the cable is mended, or until one end has given up.
  */
 export class Wire {
   /** The dialler's end, and the end of the host that was dialled. */
@@ -133,7 +158,11 @@ export class Wire {
     dialler.peer = dialled
     dialled.peer = dialler
     this.ends = [dialler, dialled]
-    for (const end of this.ends) end.addEventListener('close', () => { if (this.ends.every(({ status }) => status !== 'open')) onEnd(this) })
+    for (const end of this.ends) {
+      end.addEventListener('close', () => {
+        if (this.ends.every(({ status }) => status !== 'open')) onEnd(this)
+      })
+    }
   }
 
   /** Lets waiting bytes go on their way. */
@@ -147,7 +176,10 @@ export class Wire {
     for (const end of this.ends) nextRound(() => { if (end.status === 'open') end.onRemoteReset() })
   }
 
-  /** The process of `host` is gone: the other end sees a close, as a kernel would send it. The host's own end notices nothing. */
+  /**
+   * The process of `host` is gone: the other end sees a close, as a kernel would send it. The host's own end notices
+   * nothing.
+   */
   orphan (host: MemoryHost): void {
     for (const end of this.ends) {
       if (end.host !== host) continue
@@ -157,7 +189,13 @@ export class Wire {
   }
 }
 
-interface WireEndInit { host: MemoryHost, remote: string, direction: MessageStreamDirection, isOpen: () => boolean, log: Logger }
+interface WireEndInit {
+  host: MemoryHost
+  remote: string
+  direction: MessageStreamDirection
+  isOpen: () => boolean
+  log: Logger
+}
 
 export class WireEnd extends AbstractMultiaddrConnection {
   readonly host: MemoryHost
@@ -251,7 +289,10 @@ export interface MemoryHost {
 }
 
 /** The transport of libp2p over the network of a test cluster. */
-export function networkTransport (network: MemoryNetwork, host: MemoryHost): (components: { logger: ComponentLogger }) => Transport {
+export function networkTransport (
+  network: MemoryNetwork,
+  host: MemoryHost
+): (components: { logger: ComponentLogger }) => Transport {
   return ({ logger }) => new NetworkTransport(network, host, logger.forComponent('groupcache:testing'))
 }
 
@@ -311,7 +352,9 @@ class NetworkListener extends TypedEventEmitter<ListenerEvents> implements Liste
 
   async listen (): Promise<void> {
     this.#network.listen(this.#host, end => {
-      this.#upgrader.upgradeInbound(end, { signal: this.#closing.signal }).catch((err: unknown) => { end.abort(err as Error) })
+      this.#upgrader.upgradeInbound(end, { signal: this.#closing.signal }).catch((err: unknown) => {
+        end.abort(err as Error)
+      })
     })
     rightAfter(() => { this.safeDispatchEvent('listening') })
   }

@@ -2,6 +2,7 @@
 
 /**
  * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections
- * and refuses dials, so that both sides know at once. 'silent': like a pulled cable, it delivers nothing and reports nothing.
+ * and refuses dials, so that both sides know at once. 'silent': like a pulled cable, it delivers nothing and reports
+ * nothing.
  */
 export type PartitionKind = 'refused' | 'silent'

@@ -1,5 +1,6 @@
-// A clock for members that all run in this process. When the process stalls, as on a busy machine, no member misses what another does. But each would think that it had been away, ask
-// the others what it missed, and restart its loads. So by this clock hardly any time passes during a stall.
+// A clock for members that all run in this process. When the process stalls, as on a busy machine, no member misses
+// what another does. But each would think that it had been away, ask the others what it missed, and restart its loads.
+// So by this clock hardly any time passes during a stall.
 
 import { systemClock } from '../../util/clock.js'
 import type { Clock, Timer } from '../../util/clock.js'

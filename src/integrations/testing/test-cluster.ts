@@ -8,7 +8,16 @@ import { show } from '../../api/errors.js'
 import { outside } from '../../util/outside.js'
 import { buildStandalone } from '../../api/standalone-node.js'
 import { DURATION_UNITS } from '../../util/units.js'
-import { defined, durationOption, functionOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../api/validation.js'
+import {
+  defined,
+  durationOption,
+  functionOption,
+  numberOption,
+  oneOf,
+  optionsObject,
+  refuse,
+  signalOption
+} from '../../api/validation.js'
 import { MemoryNetwork, networkTransport } from './network.js'
 import { steadyTime } from './steady-time.js'
 import type { Duration, Group, GroupOptions, SignalOptions } from '../../api/types/group.js'
@@ -17,23 +26,40 @@ import type { StandaloneService } from '../../api/standalone-node.js'
 import type { MemoryHost } from './network.js'
 import type { PartitionKind } from './partition-kind.js'
 
-/** Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and where they look for each other. */
-export interface TestMemberOptions extends Pick<GroupcacheOptions, 'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'> {
-  /** Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'. */
+/**
+ * Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and
+ * where they look for each other.
+ */
+export interface TestMemberOptions extends Pick<
+  GroupcacheOptions,
+  'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'
+> {
+  /**
+   * Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'.
+   */
   membership?: MembershipInit | undefined
 }
 
-export interface TestClusterOptions extends Omit<TestMemberOptions, 'name' | 'weight' | 'store' | 'metrics' | 'privateKey'> {
+export interface TestClusterOptions extends Omit<
+  TestMemberOptions,
+  'name' | 'weight' | 'store' | 'metrics' | 'privateKey'
+> {
   /** @default 'test' */
   cluster?: string | undefined
   /** Options of a single member, by its index. Names are n0, n1, … unless this says otherwise. */
   member?: ((index: number) => TestMemberOptions) | undefined
-  /** Runs for each member before it joins, later ones included: the place to create what your service has at each process. */
+  /**
+   * Runs for each member before it joins, later ones included: the place to create what your service has at each
+   * process.
+   */
   setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
 }
 
 export interface AddOptions extends TestMemberOptions {
-  /** During a partition: the side that the new node joins, as an index into the sides given to `partition`. @default 0 */
+  /**
+   * During a partition: the side that the new node joins, as an index into the sides given to `partition`.
+   * @default 0
+   */
   side?: number | undefined
 }
 
@@ -44,9 +70,31 @@ export interface SettledOptions extends SignalOptions {
 
 /** Each node connects to each other node, so their connections grow with the square. */
 const MAX_NODES = 32
-const MEMBER_OPTIONS = ['name', 'weight', 'store', 'handOver', 'rpc', 'metrics', 'privateKey', 'membership', 'maxBytes', 'log'] as const
-/** The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see cluster/membership/detector.ts. */
-const HASTE: MembershipInit = { preset: 'local', probeInterval: 100, probeTimeout: 250, suspicionMin: 2_000, suspicionMax: 2_000, redialInterval: 100, exchangeInterval: 1_000 }
+const MEMBER_OPTIONS = [
+  'name',
+  'weight',
+  'store',
+  'handOver',
+  'rpc',
+  'metrics',
+  'privateKey',
+  'membership',
+  'maxBytes',
+  'log'
+] as const
+/**
+ * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see
+ * cluster/membership/detector.ts.
+ */
+const HASTE: MembershipInit = {
+  preset: 'local',
+  probeInterval: 100,
+  probeTimeout: 250,
+  suspicionMin: 2_000,
+  suspicionMax: 2_000,
+  redialInterval: 100,
+  exchangeInterval: 1_000
+}
 
 /** @throws InvalidParametersError */
 function countOption (count: unknown): number {
@@ -55,23 +103,53 @@ function countOption (count: unknown): number {
 
 /** @throws InvalidParametersError */
 function checkRoom (count: number): void {
-  if (count >= MAX_NODES) throw new InvalidParametersError(`add: expected at most ${MAX_NODES} nodes, those that ended included, got one more`)
+  if (count >= MAX_NODES) {
+    throw new InvalidParametersError(
+      `add: expected at most ${MAX_NODES} nodes, those that ended included, got one more`
+    )
+  }
 }
 
 /** @throws InvalidParametersError */
 function clusterOptions (options: unknown): TestClusterOptions {
-  const known = optionsObject<TestClusterOptions>('options', options, ['cluster', 'membership', 'rpc', 'handOver', 'maxBytes', 'log', 'member', 'setup'])
+  const known = optionsObject<TestClusterOptions>('options', options, [
+    'cluster',
+    'membership',
+    'rpc',
+    'handOver',
+    'maxBytes',
+    'log',
+    'member',
+    'setup'
+  ])
   if (known.member !== undefined) functionOption('member', known.member)
   if (known.setup !== undefined) functionOption('setup', known.setup)
   return known
 }
 
 /** The options of one member, put together. @throws InvalidParametersError */
-function memberOptions (index: number, { cluster = 'test', member, setup, ...shared }: TestClusterOptions, added: TestMemberOptions = {}): TestMemberOptions & { cluster: string, name: string } {
-  const own = { ...defined(optionsObject<TestMemberOptions>('member()', member?.(index), MEMBER_OPTIONS)), ...defined(added) }
+function memberOptions (
+  index: number,
+  { cluster = 'test', member, setup, ...shared }: TestClusterOptions,
+  added: TestMemberOptions = {}
+): TestMemberOptions & { cluster: string; name: string } {
+  const own = {
+    ...defined(optionsObject<TestMemberOptions>('member()', member?.(index), MEMBER_OPTIONS)),
+    ...defined(added)
+  }
   const membership = own.membership ?? shared.membership
-  if (typeof membership === 'string') throw new InvalidParametersError(`membership: expected options such as { preset: 'lan' }, got ${show(membership)}: members of a test cluster find each other by gossip`)
-  return { ...shared, name: `n${index}`, ...own, cluster, membership: membership?.preset === undefined ? { ...HASTE, ...membership } : membership }
+  if (typeof membership === 'string') {
+    throw new InvalidParametersError(
+      `membership: expected options such as { preset: 'lan' }, got ${show(membership)}: members of a test cluster find each other by gossip`
+    )
+  }
+  return {
+    ...shared,
+    name: `n${index}`,
+    ...own,
+    cluster,
+    membership: membership?.preset === undefined ? { ...HASTE, ...membership } : membership
+  }
 }
 
 /** @throws InvalidParametersError */
@@ -87,7 +165,11 @@ function addOptions (options: unknown): AddOptions {
  * @param check - checks that an index is that of a live node: see {@link liveIndex}
  * @throws InvalidParametersError @throws NotStartedError for a node that has ended
  */
-function sidesOption (sides: unknown, live: readonly number[], check: (what: string, index: unknown) => number): Map<number, number> {
+function sidesOption (
+  sides: unknown,
+  live: readonly number[],
+  check: (what: string, index: unknown) => number
+): Map<number, number> {
   if (!Array.isArray(sides) || sides.length < 2 || !sides.every(side => Array.isArray(side) && side.length > 0)) {
     refuse('sides', 'two arrays of indexes or more, such as [[0, 1], [2]]', sides)
   }
@@ -96,12 +178,18 @@ function sidesOption (sides: unknown, live: readonly number[], check: (what: str
     for (const each of side) {
       const index = check('sides', each)
       const other = sideOf.get(index)
-      if (other !== undefined) throw new InvalidParametersError(`sides: expected each node on one side, got node ${index} on ${other === position ? `side ${position} twice` : `sides ${other} and ${position}`}`)
+      if (other !== undefined) {
+        throw new InvalidParametersError(
+          `sides: expected each node on one side, got node ${index} on ${other === position ? `side ${position} twice` : `sides ${other} and ${position}`}`
+        )
+      }
       sideOf.set(index, position)
     }
   })
   const missing = live.filter(index => !sideOf.has(index))
-  if (missing.length > 0) throw new InvalidParametersError(`sides: expected all live nodes, got none for ${missing.join(', ')}`)
+  if (missing.length > 0) {
+    throw new InvalidParametersError(`sides: expected all live nodes, got none for ${missing.join(', ')}`)
+  }
   return sideOf
 }
 
@@ -121,7 +209,11 @@ const MAX_TRIED_KEYS = 100_000
 const LOOK_INTERVAL = 5
 const DEFAULT_SETTLED_TIMEOUT = 10_000
 
-interface ClusterGroup { name: string, optionsOf: (index: number) => GroupOptions<unknown>, handles: Array<Group<unknown>> }
+interface ClusterGroup {
+  name: string
+  optionsOf: (index: number) => GroupOptions<unknown>
+  handles: Array<Group<unknown>>
+}
 
 /** See {@link createTestCluster}. */
 export class TestCluster implements AsyncDisposable {
@@ -184,7 +276,9 @@ export class TestCluster implements AsyncDisposable {
     for (let i = 0; i < MAX_TRIED_KEYS; i++) {
       if (node.cache.ownerOf(`key-${i}`)?.self === true && left-- === 0) return `key-${i}`
     }
-    throw new InvalidParametersError(`nth: expected fewer, node ${index} owns no more of ${MAX_TRIED_KEYS} keys, got ${nth}`)
+    throw new InvalidParametersError(
+      `nth: expected fewer, node ${index} owns no more of ${MAX_TRIED_KEYS} keys, got ${nth}`
+    )
   }
 
   /**
@@ -208,7 +302,10 @@ export class TestCluster implements AsyncDisposable {
     return added
   }
 
-  /** Ends a node as SIGKILL ends a process: no goodbye, nothing is handed over, its connections close. Its pending calls reject. */
+  /**
+   * Ends a node as SIGKILL ends a process: no goodbye, nothing is handed over, its connections close. Its pending calls
+   * reject.
+   */
   async kill (index: number): Promise<void> {
     await this.#live('index', index).kill()
   }
@@ -228,8 +325,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Cuts the network between sides; a later call replaces the partition. Members give up those on another side at once when
-   * `kind` is 'refused', and after some three seconds when it is 'silent'.
+   * Cuts the network between sides; a later call replaces the partition. Members give up those on another side at once
+   * when `kind` is 'refused', and after some three seconds when it is 'silent'.
    *
    * @param sides - the indexes of the nodes on each side; each live node must be on one: [[0, 1], [2, 3, 4]]
    * @throws InvalidParametersError @throws NotStartedError for a node that has ended
@@ -254,7 +351,8 @@ export class TestCluster implements AsyncDisposable {
 
   /**
    * Resolves when the live nodes of each side see exactly one another, are connected, and have nothing to hand over.
-   * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed meanwhile.
+   * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed
+   * meanwhile.
    *
    * @throws TimeoutError that says what is not as it should be
    * @throws the signal's reason when it aborts
@@ -270,7 +368,9 @@ export class TestCluster implements AsyncDisposable {
       signal?.throwIfAborted()
       const lack = this.#lack()
       if (lack === undefined) break
-      if (systemClock.now() > deadline) throw new TimeoutError(`the cluster has not settled within ${timeout} ms: ${lack}`)
+      if (systemClock.now() > deadline) {
+        throw new TimeoutError(`the cluster has not settled within ${timeout} ms: ${lack}`)
+      }
       await wait(LOOK_INTERVAL)
     }
   }
@@ -290,7 +390,14 @@ export class TestCluster implements AsyncDisposable {
 
   async #build (member: TestMemberOptions, side: number): Promise<TestNode> {
     const index = this.#nodes.length
-    const node = await TestNode.build({ index, side, network: this.#network, cluster: this.#options, member, names: this.live.map(i => this.#nodes[i]?.cache.name) })
+    const node = await TestNode.build({
+      index,
+      side,
+      network: this.#network,
+      cluster: this.#options,
+      member,
+      names: this.live.map(i => this.#nodes[i]?.cache.name)
+    })
     try {
       for (const { name, optionsOf, handles } of this.#groups) handles.push(node.cache.group(name, optionsOf(index)))
       this.#options.setup?.(node.cache, index)
@@ -428,19 +535,31 @@ export class TestNode {
   lack (expected: readonly TestNode[]): string | undefined {
     const { members } = this.cache
     const alive = new Set(members.filter(({ state }) => state === 'alive').map(({ peerId }) => peerId.toString()))
-    const [seen, wanted] = [members.map(({ name, state }) => state === 'alive' ? name : `${name} (${state})`), expected.map(({ cache }) => cache.name)]
+    const [seen, wanted] = [
+      members.map(({ name, state }) => (state === 'alive' ? name : `${name} (${state})`)),
+      expected.map(({ cache }) => cache.name)
+    ]
     const who = `node ${this.#index}, ${this.cache.name},`
-    if (alive.size !== members.length || alive.size !== expected.length || !expected.every(({ cache }) => alive.has(cache.peerId.toString()))) {
+    if (
+      alive.size !== members.length ||
+      alive.size !== expected.length ||
+      !expected.every(({ cache }) => alive.has(cache.peerId.toString()))
+    ) {
       return `${who} sees ${seen.sort().join(', ')} instead of ${wanted.sort().join(', ')}`
     }
     if (!this.cache.isReadyWith(expected.length)) return `${who} does not know yet whether its name is its own`
     const { connections } = this.cache.stats()
-    if (connections !== expected.length - 1) return `${who} is connected to ${connections} of ${expected.length - 1} others`
+    if (connections !== expected.length - 1) {
+      return `${who} is connected to ${connections} of ${expected.length - 1} others`
+    }
     return this.cache.isHandingOver ? `${who} has something to hand over` : undefined
   }
 }
 
-/** Each node dials those that were there before it, until they answer: a node that listens already may not be a member yet. */
+/**
+ * Each node dials those that were there before it, until they answer: a node that listens already may not be a member
+ * yet.
+ */
 function meet (network: MemoryNetwork, host: MemoryHost): Discovery {
   return context => {
     const stopping = new AbortController()

@@ -5,11 +5,13 @@ import type { Lease } from '../../store/lease.js'
 /**
  * - 'get': the value, as the owner. A member that does not own it in its own view may ask the owner once.
  * - 'forwarded': the value, wherever it comes from, but without asking anybody else.
- * - 'moved': the value if it is in memory because the member owned the key before. Never loads. With a number: a member that does
- *   not have it may ask the owners before it, to a depth of that number.
+ * - 'moved': the value if it is in memory because the member owned the key before. Never loads. With a number: a member
+ *   that does not have it may ask the owners before it, to a depth of that number.
  * - 'look': where the value is in memory; see read/answers.ts. Never loads, and is counted nowhere.
- * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says that it may be served in place of an error.
- * - 'load': the result of that member's loader, usually for an owner that has no loader; see read/other-loaders.ts. 'reload': the same, if the owner has a stale value.
+ * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says
+ *   that it may be served in place of an error.
+ * - 'load': the result of that member's loader, usually for an owner that has no loader; see read/other-loaders.ts.
+ *   'reload': the same, if the owner has a stale value.
  * - 'second': the value if it is in memory and may be served, even from a second copy. Never loads.
  */
 export type Ask = 'get' | 'forwarded' | 'look' | 'outdated' | 'load' | 'reload' | 'second' | MovedAsk
@@ -21,7 +23,12 @@ export const FIRST_MOVED: MovedAsk = 'moved 3'
 /** Used for a former owner that has listed the keys it holds: it asks nobody else. */
 export const LAST_MOVED: MovedAsk = 'moved'
 /** The depth is limited, or members that remember different rings would ask each other in circles. */
-const FURTHER: Readonly<Record<MovedAsk, MovedAsk | undefined>> = { 'moved 3': 'moved 2', 'moved 2': 'moved 1', 'moved 1': 'moved', moved: undefined }
+const FURTHER: Readonly<Record<MovedAsk, MovedAsk | undefined>> = {
+  'moved 3': 'moved 2',
+  'moved 2': 'moved 1',
+  'moved 1': 'moved',
+  moved: undefined
+}
 
 export function isMoved (ask: Ask): ask is MovedAsk {
   return ask in FURTHER

@@ -1,5 +1,6 @@
-// The figures that members report to a member whose page somebody looks at. Counts are sums since the start of the process, so that it does not matter how
-// many ask, or how often; times are milliseconds. They travel as MessagePack; readers ignore unknown fields.
+// The figures that members report to a member whose page somebody looks at. Counts are sums since the start of the
+// process, so that it does not matter how many ask, or how often; times are milliseconds. They travel as MessagePack;
+// readers ignore unknown fields.
 
 import { messagePack } from '../../store/codec/message-pack.js'
 import { ProtocolViolationError } from '../../api/errors.js'
@@ -9,19 +10,46 @@ import type { FieldWriter } from './frames.js'
 /** Counts of the last half minute. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
 /**
- * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its event loop in the last second;
- * processor time that it has used; gets of the last half minute that took longer than a second; a number that changes when its {@link News} change, 0 = it
- * sends no news.
+ * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its
+ * event loop in the last second; processor time that it has used; gets of the last half minute that took longer than a
+ * second; a number that changes when its {@link News} change, 0 = it sends no news.
  */
 const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news'] as const
 /**
- * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is the group's limit, and `loadedAgain`
- * counts loads of values that it had evicted. `failedAgo` is the age of `failure`, and `failedGets` counts callers who got an error. `unreached`
- * counts requests to other members that were not answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see read/outage.ts. The others are those of GroupStats.
+ * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is
+ * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
+ * and `failedGets` counts callers who got an error. `unreached` counts requests to other members that were not
+ * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see
+ * read/outage.ts. The others are those of GroupStats.
  */
 const OF_GROUP = [
-  'gets', 'mainHits', 'hotHits', 'peerHits', 'loads', 'loadErrors', 'peerErrors', 'serverGets', 'evictions', 'items', 'bytes', 'hotItems', 'hotBytes', 'secondItems', 'secondBytes', 'loadMs',
-  'loadsEnded', 'maxBytes', 'loadedAgain', 'failedAgo', 'failedGets', 'unreached', 'failedKeys', 'running', 'unanswered', 'missed', ...RECENT
+  'gets',
+  'mainHits',
+  'hotHits',
+  'peerHits',
+  'loads',
+  'loadErrors',
+  'peerErrors',
+  'serverGets',
+  'evictions',
+  'items',
+  'bytes',
+  'hotItems',
+  'hotBytes',
+  'secondItems',
+  'secondBytes',
+  'loadMs',
+  'loadsEnded',
+  'maxBytes',
+  'loadedAgain',
+  'failedAgo',
+  'failedGets',
+  'unreached',
+  'failedKeys',
+  'running',
+  'unanswered',
+  'missed',
+  ...RECENT
 ] as const
 /** Totals of all groups, as they were `ago` milliseconds ago. */
 const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'unreached'] as const

@@ -1,9 +1,10 @@
-// The answer to GET_MANY or TAKE_MANY: the values that the answerer has ready, in the order of the keys. They lie one after another in the same
-// memory, since an object for each would cost more than reading it.
+// The answer to GET_MANY or TAKE_MANY: the values that the answerer has ready, in the order of the keys. They lie one
+// after another in the same memory, since an object for each would cost more than reading it.
 //
 //   found    kind u8 · 0 u8 · length u16 · [ttl u32 · the encoded value · zeros up to a multiple of 4 · [tags · zeros likewise]]
 //
-// Kind 0 = no value is ready. Then only nowhere u8 · 0 u16 follow: nowhere = 1 says that the answerer knows of no earlier owner who may have it.
+// Kind 0 = no value is ready. Then only nowhere u8 · 0 u16 follow: nowhere = 1 says that the answerer knows of no
+// earlier owner who may have it.
 
 import { MAX_PACKED_BYTES, copyWords } from '../../store/arena.js'
 import { SharedBytes } from '../../store/codec/built-in.js'
@@ -49,7 +50,10 @@ export class FoundWriter {
     this.#count++
   }
 
-  /** @param from - holds the value, starting at `at` @returns false, having written nothing, if the value is too long, has many tags, or the answer is full */
+  /**
+   * @param from - holds the value, starting at `at`
+   * @returns false, having written nothing, if the value is too long, has many tags, or the answer is full
+   */
   add (from: Memory, at: number, length: number, ttl: number, tags: readonly string[], isPopular: boolean): boolean {
     if (tags.length > FEW_TAGS) return false
     const tagBytes = tags.length === 0 ? 0 : tags.reduce((sum, tag) => sum + 1 + Buffer.byteLength(tag), 1)
@@ -59,7 +63,8 @@ export class FoundWriter {
     this.#end = valueEnd + padded(tagBytes)
     this.#count++
     const code = ttlCode(ttl)
-    BYTES[start] = THERE | (this.mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0)
+    BYTES[start] =
+      THERE | (this.mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0)
     BYTES[start + 1] = 0
     BYTES[start + 2] = length >>> 8
     BYTES[start + 3] = length
@@ -89,9 +94,14 @@ export class FoundWriter {
     return new FoundValues(format, this.#count, [Buffer.from(BYTES.subarray(0, this.#end))])
   }
 
-  /** As {@link finish}, for a caller that writes the frame at once. A frame copies a short answer, so that needs no memory of its own. */
+  /**
+   * As {@link finish}, for a caller that writes the frame at once. A frame copies a short answer, so that needs no
+   * memory of its own.
+   */
   lend (format: string): FoundValues {
-    return this.#end > MAX_LENT_BYTES ? this.finish(format) : new FoundValues(format, this.#count, [BYTES.subarray(0, this.#end)])
+    return this.#end > MAX_LENT_BYTES
+      ? this.finish(format)
+      : new FoundValues(format, this.#count, [BYTES.subarray(0, this.#end)])
   }
 }
 
@@ -108,7 +118,10 @@ export class FoundValues {
   readonly blocks: readonly Uint8Array[]
   /** The lease under which copies may be kept; set by the asking end. */
   lease: Lease | undefined
-  /** This field and those below describe the key that {@link next} has reached. true = it has no value, and the answerer knows of nobody who may have it. */
+  /**
+   * This field and those below describe the key that {@link next} has reached. true = it has no value, and the answerer
+   * knows of nobody who may have it.
+   */
   isNowhere = false
   isPopular = false
   /** Whether the answerer tells of removals: a copy may be kept. */
@@ -130,7 +143,10 @@ export class FoundValues {
     this.blocks = blocks
   }
 
-  /** @param frame - a view of the results, which is copied unless it has a small buffer to itself @throws ProtocolViolationError */
+  /**
+   * @param frame - a view of the results, which is copied unless it has a small buffer to itself
+   * @throws ProtocolViolationError
+   */
   static read (format: string, count: number, frame: Uint8Array): FoundValues {
     const isKept = SharedBytes.adopt(frame)
     const blocks: Uint8Array[] = []
@@ -171,7 +187,13 @@ export class FoundValues {
     this.isPopular = (kind & Flag.popular) !== 0
     this.mayKeep = (kind & Flag.mayKeep) !== 0
     this.#length = (bytes[at + 2] as number) << 8 | (bytes[at + 3] as number)
-    this.ttl = ttlOf(((bytes[at + 4] as number) << 24 | (bytes[at + 5] as number) << 16 | (bytes[at + 6] as number) << 8 | (bytes[at + 7] as number)) >>> 0)
+    this.ttl = ttlOf(
+      (((bytes[at + 4] as number) << 24) |
+        ((bytes[at + 5] as number) << 16) |
+        ((bytes[at + 6] as number) << 8) |
+        (bytes[at + 7] as number)) >>>
+        0
+    )
     this.#valueAt = at + HEAD_BYTES
     this.#at = this.#valueAt + padded(this.#length)
     this.tags = NO_TAGS
@@ -189,23 +211,33 @@ export class FoundValues {
   }
 }
 
-/** Moves the results up to three bytes down, over the fields that were read before them. Users make a Float32Array of a value, which must begin at a whole word. */
+/**
+ * Moves the results up to three bytes down, over the fields that were read before them. Users make a Float32Array of a
+ * value, which must begin at a whole word.
+ */
 function aligned ({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   const over = byteOffset % 4
   return new Uint8Array(buffer, byteOffset - over, over + length).copyWithin(0, over).subarray(0, length)
 }
 
 function blockOf (frame: Uint8Array, begin: number, end: number): Uint8Array {
-  const block = new Uint8Array(end - begin > SharedBytes.SIZE ? new ArrayBuffer(end - begin) : new SharedBytes(end - begin))
+  const block = new Uint8Array(
+    end - begin > SharedBytes.SIZE ? new ArrayBuffer(end - begin) : new SharedBytes(end - begin)
+  )
   block.set(frame.subarray(begin, end))
   return block
 }
 
-/** The length of one key's result. @throws ProtocolViolationError when its kind is unknown, or it ends behind the frame */
+/**
+ * The length of one key's result.
+ * @throws ProtocolViolationError when its kind is unknown, or it ends behind the frame
+ */
 function lengthAt (frame: Uint8Array, at: number): number {
   const kind = frame[at]
   if (kind === 0) return NONE_BYTES
-  if (kind === undefined || (kind & THERE) === 0 || (kind & ~KINDS) !== 0) throw new ProtocolViolationError(`a value of the unknown kind ${kind}`)
+  if (kind === undefined || (kind & THERE) === 0 || (kind & ~KINDS) !== 0) {
+    throw new ProtocolViolationError(`a value of the unknown kind ${kind}`)
+  }
   const length = HEAD_BYTES + padded((frame[at + 2] as number) << 8 | (frame[at + 3] as number))
   return (kind & Flag.tags) === 0 ? length : tagsAt(frame, at + length).end - at
 }

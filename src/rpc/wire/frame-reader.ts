@@ -2,11 +2,24 @@
 
 import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf, typeOf } from './frames.js'
+import {
+  FieldReader,
+  FrameType,
+  HEAD_BYTES,
+  LENGTH_BYTES,
+  MAX_FRAME_BYTES,
+  MAX_UNCUT_BYTES,
+  PIECE_BYTES,
+  idOf,
+  typeOf
+} from './frames.js'
 import { Room } from './rooms.js'
 
 const NOTHING = Buffer.alloc(0)
-/** The assumed length of a frame whose length is not read yet. The buffer doubles only as bytes arrive, so a false length costs no memory. */
+/**
+ * The assumed length of a frame whose length is not read yet. The buffer doubles only as bytes arrive, so a false
+ * length costs no memory.
+ */
 const FIRST_BYTES = 64 * 1024
 
 export interface FrameReaderOptions {
@@ -34,7 +47,14 @@ export class FrameReader {
   #isClosed = false
 
   /** @param onFrame - gets each frame without its length, as a view that is valid during the call */
-  constructor (onFrame: (frame: Buffer) => void, { arrivals = new Room(MAX_ALL_INCOMING_BYTES), onLeftOut = () => {}, isEnough = () => false }: FrameReaderOptions = {}) {
+  constructor (
+    onFrame: (frame: Buffer) => void,
+    {
+      arrivals = new Room(MAX_ALL_INCOMING_BYTES),
+      onLeftOut = () => {},
+      isEnough = () => false
+    }: FrameReaderOptions = {}
+  ) {
     this.#onWhole = onFrame
     this.#onLeftOut = onLeftOut
     this.#isEnough = isEnough
@@ -48,7 +68,10 @@ export class FrameReader {
     else for (const part of data) this.push(part)
   }
 
-  /** Reads frames until `isEnough` says stop, and keeps the rest. @throws ProtocolViolationError when a length is impossible; the stream is of no use after it */
+  /**
+   * Reads frames until `isEnough` says stop, and keeps the rest.
+   * @throws ProtocolViolationError when a length is impossible; the stream is of no use after it
+   */
   push (chunk: Uint8Array): void {
     const rest = this.#isStopped ? chunk : this.#read(chunk)
     if (rest !== undefined) this.#kept.push(rest)
@@ -203,7 +226,9 @@ export class Assembly {
     const frame = this.#frame.subarray(0, this.#held)
     this.close()
     if (typeOf(frame) === FrameType.part || idOf(frame) !== idOf(part)) {
-      throw new ProtocolViolationError(`parts of frame ${idOf(part)} that make a frame of type ${typeOf(frame)} and id ${idOf(frame)}`)
+      throw new ProtocolViolationError(
+        `parts of frame ${idOf(part)} that make a frame of type ${typeOf(frame)} and id ${idOf(frame)}`
+      )
     }
     return frame
   }
@@ -218,11 +243,15 @@ export class Assembly {
 
   #check (length: number, left: number): void {
     if (left > 0 ? length !== PIECE_BYTES : length === 0 || length > PIECE_BYTES) {
-      throw new ProtocolViolationError(`a part of ${length} bytes with ${left} to follow, expected ${PIECE_BYTES}, or at the end 1 to ${PIECE_BYTES}`)
+      throw new ProtocolViolationError(
+        `a part of ${length} bytes with ${left} to follow, expected ${PIECE_BYTES}, or at the end 1 to ${PIECE_BYTES}`
+      )
     }
     const total = length + left
     if (this.#left === 0 ? total <= MAX_UNCUT_BYTES || total > MAX_FRAME_BYTES : total !== this.#left) {
-      throw new ProtocolViolationError(`a part that makes for ${total} bytes, expected ${this.#left === 0 ? `${MAX_UNCUT_BYTES + 1} to ${MAX_FRAME_BYTES}` : `${this.#left}`}`)
+      throw new ProtocolViolationError(
+        `a part that makes for ${total} bytes, expected ${this.#left === 0 ? `${MAX_UNCUT_BYTES + 1} to ${MAX_FRAME_BYTES}` : `${this.#left}`}`
+      )
     }
   }
 

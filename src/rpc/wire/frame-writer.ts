@@ -2,7 +2,16 @@
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_PACKED_BYTES } from '../../store/arena.js'
-import { DEFAULT_FORMAT, MAX_ALL_LONG_BYTES, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LONG_BYTES, MAX_NAME_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
+import {
+  DEFAULT_FORMAT,
+  MAX_ALL_LONG_BYTES,
+  MAX_BATCH_KEYS,
+  MAX_KEY_BYTES,
+  MAX_LONG_BYTES,
+  MAX_NAME_BYTES,
+  MAX_TRACE_BYTES,
+  MAX_VALUE_BYTES
+} from '../../util/constants.js'
 import { OverloadedError } from '../../api/errors.js'
 import { cutText } from './remote-failure.js'
 import {
@@ -14,7 +23,10 @@ import type { Carrier } from '../../observability/tracing.js'
 import type { Ask, Value } from './ask.js'
 
 const BUFFER_BYTES = 64 * 1024
-/** Longer values are sent from their own buffers without a copy. Shorter ones are copied, because they may lie in the arena, which is reused. */
+/**
+ * Longer values are sent from their own buffers without a copy. Shorter ones are copied, because they may lie in the
+ * arena, which is reused.
+ */
 export const COPY_LIMIT = MAX_PACKED_BYTES
 const FLAGS_AND_TTL_BYTES = 5
 const NO_FRAME = -1
@@ -78,7 +90,10 @@ export class FrameWriter {
     this.#finish(this.#head(type, id, 0), this.#end)
   }
 
-  /** Cancels a long frame that nobody waits for. @returns whether it was dropped: only possible before its first part is sent */
+  /**
+   * Cancels a long frame that nobody waits for.
+   * @returns whether it was dropped: only possible before its first part is sent
+   */
   drop (id: number): boolean {
     return this.#long.drop(id)
   }
@@ -88,18 +103,28 @@ export class FrameWriter {
     this.#long.dropAll()
   }
 
-  /** @throws RangeError when the value or its tags are more than a frame takes, OverloadedError when too many large ones wait; nothing is written then */
+  /**
+   * @throws RangeError when the value or its tags are more than a frame takes, OverloadedError when too many large ones
+   * wait; nothing is written then
+   */
   value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular }: Value): void {
     const tagField = tags.length === 0 ? undefined : writeTags(tagFields.clear(), tags).bytes
     const tagBytes = tagField?.length ?? 0
     const formatFlag = format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format
     const formatBytes = formatFlag === Flag.format ? 1 + Buffer.byteLength(format) : 0
-    if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
+    if (bytes.byteLength > MAX_VALUE_BYTES) {
+      throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
+    }
     const isCopied = bytes.byteLength <= COPY_LIMIT
     const length = HEAD_BYTES + FLAGS_AND_TTL_BYTES + tagBytes + formatBytes + bytes.byteLength
     if (length > MAX_UNCUT_BYTES) this.#long.checkRoom(length)
-    const lengthAt = this.#head(FrameType.value, id, FLAGS_AND_TTL_BYTES + tagBytes + formatBytes + (isCopied ? bytes.byteLength : 0))
-    this.#buffer[this.#end] = (mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0) | formatFlag
+    const lengthAt = this.#head(
+      FrameType.value,
+      id,
+      FLAGS_AND_TTL_BYTES + tagBytes + formatBytes + (isCopied ? bytes.byteLength : 0)
+    )
+    this.#buffer[this.#end] =
+      (mayKeep ? Flag.mayKeep : 0) | (isPopular ? Flag.popular : 0) | (tagBytes > 0 ? Flag.tags : 0) | formatFlag
     let at = this.#buffer.writeUInt32BE(ttlCode(ttl), this.#end + 1)
     at += tagField?.copy(this.#buffer, at) ?? 0
     if (formatBytes > 0) {
@@ -138,11 +163,14 @@ export class FrameWriter {
   /**
    * A frame with `parts` behind its id.
    *
-   * @throws RangeError when they are longer than a frame, OverloadedError when too many long ones wait; nothing is written then
+   * @throws RangeError when they are longer than a frame, OverloadedError when too many long ones wait; nothing is
+   * written then
    */
   frame (type: number, id: number, ...parts: Uint8Array[]): void {
     const length = parts.reduce((sum, part) => sum + part.byteLength, 0)
-    if (HEAD_BYTES + length > MAX_FRAME_BYTES) throw new RangeError(`expected a frame of at most ${MAX_FRAME_BYTES} bytes, got ${HEAD_BYTES + length}`)
+    if (HEAD_BYTES + length > MAX_FRAME_BYTES) {
+      throw new RangeError(`expected a frame of at most ${MAX_FRAME_BYTES} bytes, got ${HEAD_BYTES + length}`)
+    }
     const isCopied = length <= COPY_LIMIT
     const isLong = HEAD_BYTES + length > MAX_UNCUT_BYTES
     if (isLong) this.#long.checkRoom(HEAD_BYTES + length)
@@ -180,7 +208,10 @@ export class FrameWriter {
     return parts.length === 1 ? parts[0] as Uint8Array : new Uint8ArrayList(...parts)
   }
 
-  /** Reuses the buffer from its start, which saves allocating a new one. The caller must know that nobody reads the taken bytes any more. */
+  /**
+   * Reuses the buffer from its start, which saves allocating a new one. The caller must know that nobody reads the
+   * taken bytes any more.
+   */
   rewind (): void {
     if (this.byteLength === 0) this.#start = this.#end = 0
   }
@@ -196,9 +227,18 @@ export class FrameWriter {
 
   /** Whether a key can be added to the frame before, without making it longer than the other end takes. */
   #isOpenFor (id: number, ask: Ask, group: string, key: string): boolean {
-    if (this.#openAt === NO_FRAME || id !== idAfter(this.#openFirstId, this.#openCount) || ask !== this.#openAsk || group !== this.#openGroup) return false
+    if (
+      this.#openAt === NO_FRAME ||
+      id !== idAfter(this.#openFirstId, this.#openCount) ||
+      ask !== this.#openAsk ||
+      group !== this.#openGroup
+    ) { return false }
     const end = this.#end + 2 + key.length * 3
-    return this.#openCount < MAX_BATCH_KEYS && end <= this.#buffer.length && end - this.#openAt - LENGTH_BYTES <= MAX_UNCUT_BYTES
+    return (
+      this.#openCount < MAX_BATCH_KEYS &&
+      end <= this.#buffer.length &&
+      end - this.#openAt - LENGTH_BYTES <= MAX_UNCUT_BYTES
+    )
   }
 
   #openGet (id: number, ask: Ask, group: string, key: string): void {
@@ -258,7 +298,9 @@ export class FrameWriter {
 // ---- what does not fit into a frame ----
 
 function tooLong (group: string, key: string): RangeError {
-  return new RangeError(`expected a group of at most ${MAX_NAME_BYTES} bytes and a key of at most ${MAX_KEY_BYTES}, got ${Buffer.byteLength(group)} and ${Buffer.byteLength(key)}`)
+  return new RangeError(
+    `expected a group of at most ${MAX_NAME_BYTES} bytes and a key of at most ${MAX_KEY_BYTES}, got ${Buffer.byteLength(group)} and ${Buffer.byteLength(key)}`
+  )
 }
 
 // ---- frames that are too long to be sent at once ----
@@ -274,8 +316,8 @@ interface LongFrame {
 interface Piece { readonly id: number, readonly left: number, readonly parts: readonly Uint8Array[] }
 
 /**
- * Sends long frames piece by piece, so that short ones do not wait for them. It sends one at a time, so that the receiver has only one to put
- * together, and picks the shortest waiting frame next.
+ * Sends long frames piece by piece, so that short ones do not wait for them. It sends one at a time, so that the
+ * receiver has only one to put together, and picks the shortest waiting frame next.
  */
 class LongFrames {
   /** Bytes that are left to send. */
@@ -293,8 +335,12 @@ class LongFrames {
   /** @throws OverloadedError when too many bytes are queued to add a frame of this length */
   checkRoom (length: number): void {
     const { byteLength } = this
-    if (byteLength > 0 && byteLength + length > MAX_LONG_BYTES) throw new OverloadedError(`${byteLength} bytes of large values wait for one peer`)
-    if (!this.#room.has(length)) throw new OverloadedError(`${this.#room.taken} bytes of large values wait for all peers`)
+    if (byteLength > 0 && byteLength + length > MAX_LONG_BYTES) {
+      throw new OverloadedError(`${byteLength} bytes of large values wait for one peer`)
+    }
+    if (!this.#room.has(length)) {
+      throw new OverloadedError(`${this.#room.taken} bytes of large values wait for all peers`)
+    }
   }
 
   /** @param parts - type, id and rest of the frame, not copied */

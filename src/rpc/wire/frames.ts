@@ -1,5 +1,5 @@
-// The frames of a stream for requests, to the byte; docs/protocol.md says the same in prose. Here: what all frames share,
-// and GET with its answers. All other kinds are in messages.ts.
+// The frames of a stream for requests, to the byte; docs/protocol.md says the same in prose. Here: what all frames
+// share, and GET with its answers. All other kinds are in messages.ts.
 //
 //   frame    length u32 · type u8 · id u32 · rest      length counts what follows it; big-endian
 //   GET      ask u8 · group · count u16 · key*         the id is that of the first key, the next ones follow it
@@ -28,7 +28,17 @@ import type { Stream } from '@libp2p/interface'
 export const FrameType = { get: 1, cancel: 7, trace: 9, part: 64, value: 129, miss: 130, failed: 132 } as const
 
 /** Why a request failed; remote-failure.ts turns each status into an error. */
-export const Status = { loadFailed: 1, groupNotFound: 2, codecFailed: 3, valueTooLarge: 4, overloaded: 5, stopped: 6, internal: 7, cancelled: 8, invalidationIncomplete: 9 } as const
+export const Status = {
+  loadFailed: 1,
+  groupNotFound: 2,
+  codecFailed: 3,
+  valueTooLarge: 4,
+  overloaded: 5,
+  stopped: 6,
+  internal: 7,
+  cancelled: 8,
+  invalidationIncomplete: 9
+} as const
 
 /** What a requester is told about an error. */
 export interface Failure {
@@ -55,8 +65,12 @@ export const HEAD_BYTES = 5
 const NO_END = 0xffffffff
 /** Stands for {@link UNSET_TTL}. */
 const UNSET = NO_END - 2
-/** The fields before the value in the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its length. */
-const MAX_SET_HEAD_BYTES = 1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 3 + MAX_TAGS * (1 + MAX_TAG_BYTES)
+/**
+ * The fields before the value in the longest frame, a SET: format, hop, ticket, ttl, group, key and tags, each with its
+ * length.
+ */
+const MAX_SET_HEAD_BYTES =
+  1 + MAX_NAME_BYTES + 1 + 8 + 4 + 1 + MAX_NAME_BYTES + 2 + MAX_KEY_BYTES + 3 + MAX_TAGS * (1 + MAX_TAG_BYTES)
 /** Limit on a frame, after its parts are put together. */
 export const MAX_FRAME_BYTES = HEAD_BYTES + MAX_SET_HEAD_BYTES + MAX_VALUE_BYTES
 
@@ -65,10 +79,27 @@ export const MAX_UNCUT_BYTES = 68 * 1024
 /** Bytes of a long frame in each PART but the last. With its headers, a PART fits into one Noise message. */
 export const PIECE_BYTES = 60 * 1024
 
-const ASKS: readonly Ask[] = ['get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated', 'load', 'reload', 'second']
+const ASKS: readonly Ask[] = [
+  'get',
+  'forwarded',
+  'moved',
+  'moved 1',
+  'moved 2',
+  'moved 3',
+  'look',
+  'outdated',
+  'load',
+  'reload',
+  'second'
+]
 
 /** Keys of one group that are asked for together; each is answered on its own. */
-export interface GetRequest { readonly id: number, readonly ask: Ask, readonly group: string, readonly keys: readonly string[] }
+export interface GetRequest {
+  readonly id: number
+  readonly ask: Ask
+  readonly group: string
+  readonly keys: readonly string[]
+}
 
 export function askCode (ask: Ask): number {
   return ASKS.indexOf(ask)
@@ -109,13 +140,19 @@ export function ttlOf (code: number): number {
 
 /** @throws ProtocolViolationError when there is anything behind the id */
 export function readBare (frame: Buffer): void {
-  if (frame.length !== HEAD_BYTES) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} and ${frame.length} bytes, expected ${HEAD_BYTES}`)
+  if (frame.length !== HEAD_BYTES) {
+    throw new ProtocolViolationError(
+      `a frame of type ${typeOf(frame)} and ${frame.length} bytes, expected ${HEAD_BYTES}`
+    )
+  }
 }
 
 /** @throws ProtocolViolationError when it is longer than a trace context may be */
 export function readTrace (frame: Buffer): { id: number, carrier: Carrier } {
   const length = frame.length - HEAD_BYTES
-  if (length > MAX_TRACE_BYTES) throw new ProtocolViolationError(`a trace context of ${length} bytes, expected at most ${MAX_TRACE_BYTES}`)
+  if (length > MAX_TRACE_BYTES) {
+    throw new ProtocolViolationError(`a trace context of ${length} bytes, expected at most ${MAX_TRACE_BYTES}`)
+  }
   const [traceparent = '', tracestate = ''] = new FieldReader(frame, HEAD_BYTES).restAsText().split('\n')
   return { id: idOf(frame), carrier: tracestate === '' ? { traceparent } : { traceparent, tracestate } }
 }
@@ -123,7 +160,9 @@ export function readTrace (frame: Buffer): { id: number, carrier: Carrier } {
 /** @throws ProtocolViolationError when the lengths in the frame do not add up, or it is longer than it may be */
 export function readGet (frame: Buffer): GetRequest {
   // a frame that came in parts may be longer, but no member sends a GET that way
-  if (frame.length > MAX_UNCUT_BYTES) throw new ProtocolViolationError(`a GET of ${frame.length} bytes, expected at most ${MAX_UNCUT_BYTES}`)
+  if (frame.length > MAX_UNCUT_BYTES) {
+    throw new ProtocolViolationError(`a GET of ${frame.length} bytes, expected at most ${MAX_UNCUT_BYTES}`)
+  }
   const fields = new FieldReader(frame, HEAD_BYTES)
   const code = fields.u8()
   const ask = ASKS[code]
@@ -137,7 +176,9 @@ export function readGet (frame: Buffer): GetRequest {
 /** Reads a count and that many keys. */
 export function readKeys (fields: FieldReader): string[] {
   const count = fields.u16()
-  if (count === 0 || count > MAX_BATCH_KEYS) throw new ProtocolViolationError(`${count} keys in a frame, expected 1 to ${MAX_BATCH_KEYS}`)
+  if (count === 0 || count > MAX_BATCH_KEYS) {
+    throw new ProtocolViolationError(`${count} keys in a frame, expected 1 to ${MAX_BATCH_KEYS}`)
+  }
   const keys: string[] = []
   for (let i = 0; i < count; i++) keys.push(fields.text())
   return keys
@@ -175,9 +216,14 @@ export function readValue (frame: Buffer): Value {
   if ((flags & ~ALL_FLAGS) !== 0) throw new ProtocolViolationError(`a value with the unknown flags ${flags}`)
   const ttl = ttlOf(fields.u32())
   const tags = (flags & Flag.tags) === 0 ? NO_TAGS : readTags(fields)
-  if (tags.length === 0 && (flags & Flag.tags) !== 0) throw new ProtocolViolationError('a value that announces tags and has none')
-  const format = (flags & Flag.format) !== 0 ? fields.shortText() : (flags & Flag.defaultFormat) !== 0 ? DEFAULT_FORMAT : ''
-  if ((flags & Flag.format) !== 0 && (format === DEFAULT_FORMAT || (flags & Flag.defaultFormat) !== 0)) throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
+  if (tags.length === 0 && (flags & Flag.tags) !== 0) {
+    throw new ProtocolViolationError('a value that announces tags and has none')
+  }
+  const format =
+    (flags & Flag.format) !== 0 ? fields.shortText() : (flags & Flag.defaultFormat) !== 0 ? DEFAULT_FORMAT : ''
+  if ((flags & Flag.format) !== 0 && (format === DEFAULT_FORMAT || (flags & Flag.defaultFormat) !== 0)) {
+    throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
+  }
   const mayKeep = (flags & Flag.mayKeep) !== 0
   return { bytes: readBytes(fields), ttl, tags, format, mayKeep, isPopular: (flags & Flag.popular) !== 0 }
 }
@@ -185,7 +231,9 @@ export function readValue (frame: Buffer): Value {
 /** Reads an encoded value, which is the rest of its frame. Returns a view. */
 export function readBytes (fields: FieldReader): Buffer {
   const bytes = fields.rest()
-  if (bytes.length > MAX_VALUE_BYTES) throw new ProtocolViolationError(`a value of ${bytes.length} bytes, expected at most ${MAX_VALUE_BYTES}`)
+  if (bytes.length > MAX_VALUE_BYTES) {
+    throw new ProtocolViolationError(`a value of ${bytes.length} bytes, expected at most ${MAX_VALUE_BYTES}`)
+  }
   return bytes
 }
 
@@ -195,13 +243,20 @@ export function readFailure (frame: Buffer): Failure {
   const isDetailed = code >= DETAILED
   const bytes = frame.length - HEAD_BYTES - 1
   const most = isDetailed ? MAX_MESSAGE_BYTES + 2 + MAX_DETAILS_BYTES : MAX_MESSAGE_BYTES
-  if (bytes > most) throw new ProtocolViolationError(`a failure with a message of ${bytes} bytes, expected at most ${most}`)
-  return isDetailed ? { status: code - DETAILED, message: fields.text(), details: fields.rest() } : { status: code, message: fields.restAsText() }
+  if (bytes > most) {
+    throw new ProtocolViolationError(`a failure with a message of ${bytes} bytes, expected at most ${most}`)
+  }
+  return isDetailed
+    ? { status: code - DETAILED, message: fields.text(), details: fields.rest() }
+    : { status: code, message: fields.restAsText() }
 }
 
 // Reads the fields of a frame one after the other, and never past its end.
 
-/** The short text that was read last. Mostly the next frame names the same group or format, and comparing is quicker than making a string. */
+/**
+ * The short text that was read last. Mostly the next frame names the same group or format, and comparing is quicker
+ * than making a string.
+ */
 let lastName = ''
 
 function isAsciiOf (text: string, frame: Uint8Array, at: number, bytes: number): boolean {
@@ -263,15 +318,22 @@ export class FieldReader {
     return new Uint8Array(this.#frame.buffer, this.#frame.byteOffset + this.#take(bytes), bytes)
   }
 
-  /** Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one. @param most - a higher count is refused */
+  /**
+   * Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one.
+   * @param most - a higher count is refused
+   */
   texts (most: number): KeyList {
     const count = this.u16()
-    if (count === 0 || count > most) throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
+    if (count === 0 || count > most) {
+      throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
+    }
     const lengths = this.#take(2 * count)
     const frame = this.#frame
     const starts = new Array<number>(count + 1)
     let units = starts[0] = 0
-    for (let i = 0; i < count; i++) starts[i + 1] = units += (frame[lengths + 2 * i] as number) << 8 | (frame[lengths + 2 * i + 1] as number)
+    for (let i = 0; i < count; i++) {
+      starts[i + 1] = units += ((frame[lengths + 2 * i] as number) << 8) | (frame[lengths + 2 * i + 1] as number)
+    }
     const bytes = this.u32()
     const joined = frame.subarray(this.#at, this.#at + bytes)
     if (bytes === units && isAscii(joined)) {
@@ -279,7 +341,9 @@ export class FieldReader {
       return new AsciiKeys(joined, starts)
     }
     const all = this.#text(bytes)
-    if (units !== all.length) throw new ProtocolViolationError(`texts of ${units} code units in all, expected ${all.length}`)
+    if (units !== all.length) {
+      throw new ProtocolViolationError(`texts of ${units} code units in all, expected ${all.length}`)
+    }
     return Array.from({ length: count }, (_, i) => all.slice(starts[i], starts[i + 1]))
   }
 
@@ -295,12 +359,18 @@ export class FieldReader {
 
   /** @throws ProtocolViolationError unless the frame ends here */
   end (): void {
-    if (this.#at !== this.#frame.length) throw new ProtocolViolationError(`a frame of ${this.#frame.length} bytes whose fields end at ${this.#at}`)
+    if (this.#at !== this.#frame.length) {
+      throw new ProtocolViolationError(`a frame of ${this.#frame.length} bytes whose fields end at ${this.#at}`)
+    }
   }
 
   #take (bytes: number): number {
     const at = this.#at
-    if (at + bytes > this.#frame.length) throw new ProtocolViolationError(`a frame of ${this.#frame.length} bytes with a field that ends at ${at + bytes}`)
+    if (at + bytes > this.#frame.length) {
+      throw new ProtocolViolationError(
+        `a frame of ${this.#frame.length} bytes with a field that ends at ${at + bytes}`
+      )
+    }
     this.#at = at + bytes
     return at
   }
@@ -309,7 +379,9 @@ export class FieldReader {
   #text (bytes: number): string {
     const start = this.#take(bytes)
     const text = this.#frame.toString('utf8', start, this.#at)
-    if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) throw new ProtocolViolationError('a text that is not UTF-8')
+    if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) {
+      throw new ProtocolViolationError('a text that is not UTF-8')
+    }
     return text
   }
 }
@@ -401,7 +473,10 @@ export class FieldWriter {
     return this
   }
 
-  /** Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as long. */
+  /**
+   * Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as
+   * long.
+   */
   texts (texts: readonly string[]): this {
     const all = texts.join('')
     this.#room(6 + 2 * texts.length + 3 * all.length)
@@ -435,7 +510,10 @@ export function maxTagsOn ({ protocol }: Pick<Stream, 'protocol'>): number {
   return protocol.endsWith('/1.2.0') ? FEW_TAGS : MAX_TAGS
 }
 
-/** The protocol ids for a cluster's request streams. @param prefix - the common beginning of all the cluster's protocol ids */
+/**
+ * The protocol ids for a cluster's request streams.
+ * @param prefix - the common beginning of all the cluster's protocol ids
+ */
 export function requestProtocols (prefix: string): string[] {
   return VERSIONS.map(version => `${prefix}/rpc/${version}`)
 }

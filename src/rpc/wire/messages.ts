@@ -5,7 +5,14 @@
 // 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
 
 import { MAX_PACKED_BYTES } from '../../store/arena.js'
-import { MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
+import {
+  MAX_BATCH_KEYS,
+  MAX_LOGGED_REMOVALS,
+  MAX_NAME_BYTES,
+  MAX_REMOVAL_BYTES,
+  MAX_SMALL_BYTES,
+  MAX_VALUE_BYTES
+} from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { stringsOf } from '../../store/ascii-keys.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from './figures.js'
@@ -28,7 +35,10 @@ export interface FrameBody<T> {
   readonly type: number
   /** A longer body is refused. @default as long as a frame may be */
   readonly maxBytes?: number
-  /** @returns bytes to send after the fields, or an array of parts that replaces the fields; neither is copied here @throws RangeError when it does not fit; nothing is sent then */
+  /**
+   * @returns bytes to send after the fields, or an array of parts that replaces the fields; neither is copied here
+   * @throws RangeError when it does not fit; nothing is sent then
+   */
   write (fields: FieldWriter, value: T): Uint8Array | readonly Uint8Array[] | undefined | void
   /** Must read the whole body: leftover bytes end the stream. @throws ProtocolViolationError */
   read (fields: FieldReader): T
@@ -42,17 +52,24 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly name: string
   readonly answer: FrameBody<Answer>
   /**
-   * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as many values as it may must still be able
-   * to remove some. @default none: it is answered at once
+   * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as
+   * many values as it may must still be able to remove some. @default none: it is answered at once
    */
   readonly lane?: 'requests' | 'removals'
   /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
   /** Sent also to a peer that was given up, for it may be back. */
   readonly reachesGivenUp?: true
-  /** The answer to give while this node still asks the peer for missed removals. It has no values, since they may have been removed. @default the normal answer */
+  /**
+   * The answer to give while this node still asks the peer for missed removals. It has no values, since they may have
+   * been removed.
+   * @default the normal answer
+   */
   early? (question: Question): Answer
-  /** Whether the request or its answer may need large packets; see rpc/passage.ts. A removal has to arrive in any case. @default no */
+  /**
+   * Whether the request or its answer may need large packets; see rpc/passage.ts. A removal has to arrive in any case.
+   * @default no
+   */
   mayBeLarge? (question: Question): boolean
   /** See Receiver.waits in rpc/port.ts. */
   readonly waits?: 'briefly'
@@ -92,13 +109,17 @@ export const MISSED: FrameBody<Announced[] | 'all'> = {
   read: fields => {
     const all = fields.u8()
     const count = fields.u32()
-    if (all > 1 || (all === 1 && count > 0)) throw new ProtocolViolationError(`missed removals that begin with ${all} and ${count}`)
+    if (all > 1 || (all === 1 && count > 0)) {
+      throw new ProtocolViolationError(`missed removals that begin with ${all} and ${count}`)
+    }
     const missed: Announced[] = []
     let weight = 0
     for (let i = 0; i < count; i++) {
       const announced = readAnnounced(fields)
       weight += weightOf(announced.removal)
-      if (weight > MAX_LOGGED_REMOVALS) throw new ProtocolViolationError(`more than ${MAX_LOGGED_REMOVALS} missed removals`)
+      if (weight > MAX_LOGGED_REMOVALS) {
+        throw new ProtocolViolationError(`more than ${MAX_LOGGED_REMOVALS} missed removals`)
+      }
       missed.push(announced)
     }
     return all === 1 ? 'all' : missed
@@ -131,7 +152,9 @@ export const SET: Message<Setting, number> = {
   name: 'set',
   type: 10,
   write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags, format } }) => {
-    if (bytes.byteLength > MAX_VALUE_BYTES) throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
+    if (bytes.byteLength > MAX_VALUE_BYTES) {
+      throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
+    }
     fields.shortText(format).u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key)
     writeTags(fields, tags)
     return bytes
@@ -177,12 +200,18 @@ export const FORGET: Message<Announced, void> = {
   subject: ({ removal: { group } }) => ({ group })
 }
 
-const asExpiry = <T extends Announced>(announced: T): T => ({ ...announced, removal: { ...announced.removal, isExpiry: true } })
+const asExpiry = <T extends Announced>(announced: T): T => ({
+  ...announced,
+  removal: { ...announced.removal, isExpiry: true }
+})
 
 /** A {@link REMOVE} that makes values stale instead of deleting them. */
 export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, read: fields => asExpiry(REMOVE.read(fields)) }
 
-/** A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the keys. */
+/**
+ * A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the
+ * keys.
+ */
 export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, read: fields => asExpiry(FORGET.read(fields)) }
 
 /** Picks the request that asks a member to carry out a removal. */
@@ -199,7 +228,10 @@ function isExpiry (removal: Removal): boolean {
   return removal.kind !== 'all' && removal.isExpiry === true
 }
 
-/** Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a value by now, or another member owns the key. Odd = the owner has a stale value, which the claimant may ask for. */
+/**
+ * Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a
+ * value by now, or another member owns the key. Odd = the owner has a stale value, which the claimant may ask for.
+ */
 export type ClaimId = number
 
 /**
@@ -263,17 +295,24 @@ export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
   ...ABOUT_KEY,
   name: 'how_old',
   type: 17,
-  answer: answer((fields, found) => { fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0)) }, fields => {
-    const [age, ttl] = [fields.f64(), ttlOf(fields.u32())]
-    if (age === -1 && ttl === 0) return undefined
-    if (!(age >= 0 && age < Infinity) || Object.is(age, -0)) throw new ProtocolViolationError(`a value of ${age} ms, expected 0 or more`)
-    return { age, ttl }
-  })
+  answer: answer(
+    (fields, found) => {
+      fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0))
+    },
+    fields => {
+      const [age, ttl] = [fields.f64(), ttlOf(fields.u32())]
+      if (age === -1 && ttl === 0) return undefined
+      if (!(age >= 0 && age < Infinity) || Object.is(age, -0)) {
+        throw new ProtocolViolationError(`a value of ${age} ms, expected 0 or more`)
+      }
+      return { age, ttl }
+    }
+  )
 }
 
 /**
- * Asks the owner of many keys for the values that it has in memory. The asker then uses GET for values that must be loaded or are too long. The keys
- * together are no longer than a GET may be.
+ * Asks the owner of many keys for the values that it has in memory. The asker then uses GET for values that must be
+ * loaded or are too long. The keys together are no longer than a GET may be.
  */
 export const GET_MANY: Message<{ readonly group: string, readonly keys: KeyList }, FoundValues> = {
   name: 'get_many',
@@ -334,7 +373,10 @@ export const KEYS: Message<{ readonly group: string, readonly prefix: string, re
 
 /** Values of one group to send to another member, all read at the same moment. */
 export interface Copies {
-  /** The number of the bond that the peer keeps them under, from its last answer; 0 = it has named none. See transfer/keeper.ts. */
+  /**
+   * The number of the bond that the peer keeps them under, from its last answer; 0 = it has named none. See
+   * transfer/keeper.ts.
+   */
   readonly bond: number
   readonly group: string
   /** As {@link Replacement.format}. */
@@ -379,23 +421,46 @@ export const COPY: Message<Copies, Copied> = {
   },
   // the bytes of the values are views of the frame, as those of a SET
   read: fields => {
-    const copies = { bond: fields.f64(), group: fields.shortText(), format: fields.shortText(), heard: Array.from({ length: fields.u16() }, () => readTicket(fields)) }
+    const copies = {
+      bond: fields.f64(),
+      group: fields.shortText(),
+      format: fields.shortText(),
+      heard: Array.from({ length: fields.u16() }, () => readTicket(fields))
+    }
     const values: SentValue[] = []
     // the properties must stay in the order in which the fields were written
-    for (let left = fields.u16(); left > 0; left--) values.push({ key: fields.text(), ttl: ttlOf(fields.u32()), age: fields.f64(), tags: readTags(fields), bytes: fields.longBytes() })
+    for (let left = fields.u16(); left > 0; left--) {
+      values.push({
+        key: fields.text(),
+        ttl: ttlOf(fields.u32()),
+        age: fields.f64(),
+        tags: readTags(fields),
+        bytes: fields.longBytes()
+      })
+    }
     return { ...copies, values }
   },
-  answer: answer((fields, { bond, isKept, hasOthers, refused }) => {
-    fields.f64(bond).u8(Number(isKept)).u8(Number(hasOthers)).u16(refused.length)
-    for (const position of refused) fields.u16(position)
-  }, fields => ({ bond: fields.f64(), isKept: readWhether(fields), hasOthers: readWhether(fields), refused: Array.from({ length: fields.u16() }, () => fields.u16()) })),
+  answer: answer(
+    (fields, { bond, isKept, hasOthers, refused }) => {
+      fields.f64(bond).u8(Number(isKept)).u8(Number(hasOthers)).u16(refused.length)
+      for (const position of refused) fields.u16(position)
+    },
+    fields => ({
+      bond: fields.f64(),
+      isKept: readWhether(fields),
+      hasOthers: readWhether(fields),
+      refused: Array.from({ length: fields.u16() }, () => fields.u16())
+    })
+  ),
   lane: 'requests',
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
 
 function writeHead (fields: FieldWriter, { bond, group, format, heard }: Omit<Copies, 'values'>, count: number): void {
-  if (Math.max(count, heard.length) > MAX_COPIES) throw new RangeError(`expected at most ${MAX_COPIES} values and removals, got ${count} and ${heard.length}`)
+  if (Math.max(count, heard.length) > MAX_COPIES) {
+    throw new RangeError(`expected at most ${MAX_COPIES} values and removals, got ${count} and ${heard.length}`)
+  }
   fields.f64(bond).shortText(group).shortText(format).u16(heard.length)
   for (const ticket of heard) fields.f64(ticket)
   fields.u16(count)
@@ -412,7 +477,9 @@ export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: 
 /** As {@link COPY}, for keys that the receiver owns now. */
 export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24 }
 
-/** Asks a member for its figures, once a second while somebody looks at the asker's page; see observability/figures.ts. */
+/**
+ * Asks a member for its figures, once a second while somebody looks at the asker's page; see observability/figures.ts.
+ */
 export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
   name: 'figures',
   type: 21,
@@ -424,7 +491,9 @@ export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
   mayBeLarge: () => true
 }
 
-/** A leaving member asks another to keep its figures of the last day, for the cluster's page; see observability/day.ts. */
+/**
+ * A leaving member asks another to keep its figures of the last day, for the cluster's page; see observability/day.ts.
+ */
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',
   type: 25,
@@ -467,8 +536,15 @@ export const PING: Message<void, void> = {
   isUrgent: true
 }
 
-/** Asks for which of the asker's keys in a group a peer has values, on the ring with the mark `ring`. The answer is the {@link hash32} of each key; undefined = the peer has another ring, or more than `most` values. See read/former-owners.ts. */
-export const HELD: Message<{ readonly group: string, readonly ring: number, readonly most: number }, readonly number[] | undefined> = {
+/**
+ * Asks for which of the asker's keys in a group a peer has values, on the ring with the mark `ring`. The answer is the
+ * {@link hash32} of each key; undefined = the peer has another ring, or more than `most` values. See
+ * read/former-owners.ts.
+ */
+export const HELD: Message<
+  { readonly group: string; readonly ring: number; readonly most: number },
+  readonly number[] | undefined
+> = {
   name: 'held',
   type: 26,
   write: (fields, { group, ring, most }) => { fields.f64(ring).u32(most).shortText(group) },
@@ -496,7 +572,10 @@ export type ClusterAge = 'new' | 'old' | 'other'
 
 const AGES = ['new', 'old', 'other'] as const satisfies readonly ClusterAge[]
 
-/** A joining process asks whether the cluster is old enough to wait for a stopping member's place. It names its application; empty = its user named the cluster. */
+/**
+ * A joining process asks whether the cluster is old enough to wait for a stopping member's place. It names its
+ * application; empty = its user named the cluster.
+ */
 export const ESTABLISHED: Message<string, ClusterAge> = {
   name: 'established',
   type: 27,
@@ -506,7 +585,10 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
   answer: done<ClusterAge>(age => AGES.indexOf(age), code => AGES[code] ?? 'new')
 }
 
-/** A member that is about to stop sends its weight, and asks whether the peer will take its place. If so, it sends its values first. */
+/**
+ * A member that is about to stop sends its weight, and asks whether the peer will take its place. If so, it sends its
+ * values first.
+ */
 export const HEIR: Message<number, boolean> = {
   name: 'heir',
   type: 29,
@@ -527,12 +609,18 @@ export const SUCCEED: Message<{ readonly name: string, readonly weight: number }
 /** Limit on a peer id as text. */
 const MAX_PEER_ID_BYTES = 128
 
-/** The result of probing a member: it answers; it is silent, for whatever reason; or its host refuses connections, as it does once the process has ended. */
+/**
+ * The result of probing a member: it answers; it is silent, for whatever reason; or its host refuses connections, as it
+ * does once the process has ended.
+ */
 export type Probed = 'answers' | 'silent' | 'gone'
 
 const PROBED = ['gone', 'answers', 'silent'] as const satisfies readonly Probed[]
 
-/** Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up is asked too. */
+/**
+ * Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up
+ * is asked too.
+ */
 export const PROBE: Message<string, Probed> = {
   name: 'probe',
   type: 8,
@@ -554,7 +642,10 @@ export const PROBE: Message<string, Probed> = {
 /** {@link writeFrame} reuses this writer, which saves a buffer for each frame. */
 let spareFields = new FieldWriter()
 
-/** @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is written then */
+/**
+ * @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is
+ * written then
+ */
 export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBody<T>, value: T): void {
   const parts = partsOf(content, value, spareFields.clear())
   // the frame keeps long parts instead of copying them
@@ -562,7 +653,10 @@ export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBo
   frames.frame(content.type, id, ...parts)
 }
 
-/** Serialises the question now, because the memory that it points to may be reused before the message is sent. @param bytes - its approximate size */
+/**
+ * Serialises the question now, because the memory that it points to may be reused before the message is sent.
+ * @param bytes - its approximate size
+ */
 export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: number): Message<Q, A> {
   const parts = partsOf(message, question, new FieldWriter(bytes))
   return { ...message, write: () => parts }
@@ -577,9 +671,13 @@ function partsOf<T> (content: FrameBody<T>, value: T, fields: FieldWriter): read
 /** @throws ProtocolViolationError unless the frame is exactly one body of this type */
 export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
   const { type, maxBytes = Infinity } = content
-  if (typeOf(frame) !== type) throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
+  if (typeOf(frame) !== type) {
+    throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
+  }
   const bytes = frame.length - HEAD_BYTES
-  if (bytes > maxBytes) throw new ProtocolViolationError(`a frame of type ${type} with ${bytes} bytes, expected at most ${maxBytes}`)
+  if (bytes > maxBytes) {
+    throw new ProtocolViolationError(`a frame of type ${type} with ${bytes} bytes, expected at most ${maxBytes}`)
+  }
   const fields = new FieldReader(frame, HEAD_BYTES)
   const value = content.read(fields)
   fields.end()
@@ -595,7 +693,9 @@ function writeRemoval (fields: FieldWriter, removal: Removal): void {
   fields.u8(Kind[removal.kind]).shortText(removal.group)
   if (removal.kind === 'tag') fields.shortText(removal.tag)
   if (removal.kind !== 'keys') return
-  if (!fitsOneFrame(removal)) throw new RangeError(`expected 1 to ${MAX_BATCH_KEYS} keys in a removal, got ${removal.keys.length}`)
+  if (!fitsOneFrame(removal)) {
+    throw new RangeError(`expected 1 to ${MAX_BATCH_KEYS} keys in a removal, got ${removal.keys.length}`)
+  }
   fields.u16(removal.keys.length)
   for (const key of removal.keys) fields.text(key)
 }
@@ -654,6 +754,8 @@ function readWhether (fields: FieldReader): boolean {
 function readTicket (fields: FieldReader): Ticket {
   const ticket = fields.f64()
   // −0 is a second way to write 0
-  if (!Number.isSafeInteger(ticket) || ticket < 0 || Object.is(ticket, -0)) throw new ProtocolViolationError(`the ticket ${ticket}, expected a whole number below 2⁵³`)
+  if (!Number.isSafeInteger(ticket) || ticket < 0 || Object.is(ticket, -0)) {
+    throw new ProtocolViolationError(`the ticket ${ticket}, expected a whole number below 2⁵³`)
+  }
   return ticket
 }

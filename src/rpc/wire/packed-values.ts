@@ -1,4 +1,5 @@
-// Writes many values in the layout of COPY (messages.ts), straight from the arena: an object per value would cost more than sending it.
+// Writes many values in the layout of COPY (messages.ts), straight from the arena: an object per value would cost more
+// than sending it.
 
 import { FEW_TAGS, MAX_COPIES_BYTES } from '../../util/constants.js'
 import { ASCII_END, ttlCode } from './frames.js'
@@ -19,7 +20,17 @@ export class PackedValues implements ValuePacker {
     return this.#buffer.subarray(0, this.#end)
   }
 
-  add (keys: Memory, keyAt: number, keyLength: number, values: Memory, at: number, length: number, ttl: number, age: number, tags: readonly string[]): boolean | undefined {
+  add (
+    keys: Memory,
+    keyAt: number,
+    keyLength: number,
+    values: Memory,
+    at: number,
+    length: number,
+    ttl: number,
+    age: number,
+    tags: readonly string[]
+  ): boolean | undefined {
     if (tags.length > FEW_TAGS) return undefined
     const buffer = this.#buffer
     const view = this.#view

@@ -2,7 +2,16 @@
 
 import { AbortError } from '@libp2p/interface'
 import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
-import { CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ValueTooLargeError, messageOf } from '../../api/errors.js'
+import {
+  CodecError,
+  ConnectionLostError,
+  GroupNotFoundError,
+  InvalidationIncompleteError,
+  LoadError,
+  OverloadedError,
+  ValueTooLargeError,
+  messageOf
+} from '../../api/errors.js'
 import { parsePeerId } from '../addresses.js'
 import { messagePack } from '../../store/codec/message-pack.js'
 import { MAX_DETAILS_BYTES, Status } from './frames.js'
@@ -12,11 +21,15 @@ import type { PeerId } from '@libp2p/interface'
 
 /** Converts a local error into the failure that the requester is sent. */
 export function toFailure (err: unknown): Failure {
-  if (err instanceof LoadError) return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause) }
+  if (err instanceof LoadError) {
+    return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause) }
+  }
   if (err instanceof CodecError) return { status: Status.codecFailed, message: messageOf(err.cause) }
   if (err instanceof ValueTooLargeError) return { status: Status.valueTooLarge, message: `${err.bytes} ${err.limit}` }
   if (err instanceof GroupNotFoundError) return { status: Status.groupNotFound, message: '' }
-  if (err instanceof InvalidationIncompleteError) return { status: Status.invalidationIncomplete, message: err.members.join(' ') }
+  if (err instanceof InvalidationIncompleteError) {
+    return { status: Status.invalidationIncomplete, message: err.members.join(' ') }
+  }
   if (err instanceof OverloadedError) return { status: Status.overloaded, message: err.message }
   if (err instanceof Error && err.name === 'NotStartedError') return { status: Status.stopped, message: err.message }
   if (err instanceof Error && err.name === 'AbortError') return { status: Status.cancelled, message: messageOf(err) }
@@ -29,7 +42,10 @@ const HTTP_FIELDS: ReadonlyArray<keyof HttpFields> = ['status', 'statusCode', 'e
 /** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
 const MAX_DETAIL_BYTES = 1_024
 
-/** Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited. Includes its name or class name, unless that is 'Error'. */
+/**
+ * Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited.
+ * Includes its name or class name, unless that is 'Error'.
+ */
 function detailsOf (thrown: unknown): Uint8Array | undefined {
   if (typeof thrown !== 'object' || thrown === null) return undefined
   const details: Record<string, unknown> = {}
@@ -53,8 +69,10 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
 /** The error's own name, or else the name of its class, since few classes set `name`. */
 function nameOf (thrown: object): unknown {
   const { name } = thrown as { name?: unknown }
-  if (!(thrown instanceof Error) || Object.hasOwn(thrown, 'name') || typeof thrown.constructor !== 'function') return name
-  const { name: className, prototype } = thrown.constructor as unknown as { name: string, prototype: object }
+  if (!(thrown instanceof Error) || Object.hasOwn(thrown, 'name') || typeof thrown.constructor !== 'function') {
+    return name
+  }
+  const { name: className, prototype } = thrown.constructor as unknown as { name: string; prototype: object }
   return className === '' || Object.hasOwn(prototype, 'name') ? name : className
 }
 
@@ -68,7 +86,13 @@ function isDetail (name: string): boolean {
 }
 
 function isPlainData (value: unknown): boolean {
-  return value !== undefined && (typeof value !== 'object' || value === null || Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)
+  return (
+    value !== undefined &&
+    (typeof value !== 'object' ||
+      value === null ||
+      Array.isArray(value) ||
+      Object.getPrototypeOf(value) === Object.prototype)
+  )
 }
 
 /** Rebuilds the thrown error from its message and details. */
@@ -77,7 +101,9 @@ function causeOf (message: string, details: Uint8Array | undefined): Error {
   if (details === undefined) return cause
   try {
     for (const [name, value] of Object.entries(codec.decode(details))) {
-      if (name === 'name' ? typeof value === 'string' : isDetail(name)) Object.defineProperty(cause, name, { value, enumerable: name !== 'name', configurable: true, writable: true })
+      if (name === 'name' ? typeof value === 'string' : isDetail(name)) {
+        Object.defineProperty(cause, name, { value, enumerable: name !== 'name', configurable: true, writable: true })
+      }
     }
   } catch {
     // newer members may write more than is understood here
@@ -121,15 +147,28 @@ export class RemoteFailure {
   toError (group: string, key: string, peerId: PeerId): Error {
     const cause = causeOf(this.message, this.#details)
     switch (this.status) {
-      case Status.loadFailed: return new LoadError({ group, key, peerId, cause })
-      case Status.codecFailed: return new CodecError({ group, key, peerId, cause, action: 'encode' })
-      case Status.valueTooLarge: return new ValueTooLargeError({ group, key, peerId, ...sizesIn(this.message) })
-      case Status.groupNotFound: return new GroupNotFoundError(group, peerId)
-      case Status.overloaded: return new OverloadedError(`${peerId.toString()}: ${this.message}`)
-      case Status.stopped: return new ConnectionLostError(`${peerId.toString()} is stopping`)
-      case Status.cancelled: return new AbortError(`${peerId.toString()}: ${this.message}`)
-      case Status.invalidationIncomplete: return new InvalidationIncompleteError({ group, members: peersIn(this.message), cause: new Error(`${peerId.toString()} could not complete it`) })
-      default: return new Error(`${peerId.toString()} could not answer: ${this.message}`)
+      case Status.loadFailed:
+        return new LoadError({ group, key, peerId, cause })
+      case Status.codecFailed:
+        return new CodecError({ group, key, peerId, cause, action: 'encode' })
+      case Status.valueTooLarge:
+        return new ValueTooLargeError({ group, key, peerId, ...sizesIn(this.message) })
+      case Status.groupNotFound:
+        return new GroupNotFoundError(group, peerId)
+      case Status.overloaded:
+        return new OverloadedError(`${peerId.toString()}: ${this.message}`)
+      case Status.stopped:
+        return new ConnectionLostError(`${peerId.toString()} is stopping`)
+      case Status.cancelled:
+        return new AbortError(`${peerId.toString()}: ${this.message}`)
+      case Status.invalidationIncomplete:
+        return new InvalidationIncompleteError({
+          group,
+          members: peersIn(this.message),
+          cause: new Error(`${peerId.toString()} could not complete it`)
+        })
+      default:
+        return new Error(`${peerId.toString()} could not answer: ${this.message}`)
     }
   }
 }

@@ -38,7 +38,10 @@ export function bytesOf (name: string): number {
  */
 export type Ticket = number
 
-/** Which member carries out a removal: 'owner' = the owner in the receiver's view, so the receiver may forward it once; 'forwarded' = the receiver itself. */
+/**
+ * Which member carries out a removal: 'owner' = the owner in the receiver's view, so the receiver may forward it once;
+ * 'forwarded' = the receiver itself.
+ */
 export type Hop = 'owner' | 'forwarded'
 
 /** A removal as members tell each other of it. */

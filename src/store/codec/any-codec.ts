@@ -1,4 +1,5 @@
-// The codec of a store, which keeps values as other members encoded them. It learns the format from the first value, and can decode it if it is a built-in one.
+// The codec of a store, which keeps values as other members encoded them. It learns the format from the first value,
+// and can decode it if it is a built-in one.
 
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { bytes, formatOf, json } from './built-in.js'
@@ -41,11 +42,17 @@ export class AnyCodec implements Codec<unknown> {
   #decide (format: string): void {
     this.#isDecided = true
     this.format = format
-    this.#codec = [messagePack<unknown>(), json<unknown>(), bytes() as Codec<unknown>].find(codec => formatOf(codec) === format)
+    this.#codec = [messagePack<unknown>(), json<unknown>(), bytes() as Codec<unknown>].find(
+      codec => formatOf(codec) === format
+    )
   }
 
   get #known (): Codec<unknown> {
-    if (this.#codec === undefined) throw new Error('this store keeps values of a codec that it does not have: give its group that codec to use them here')
+    if (this.#codec === undefined) {
+      throw new Error(
+        'this store keeps values of a codec that it does not have: give its group that codec to use them here'
+      )
+    }
     return this.#codec
   }
 }

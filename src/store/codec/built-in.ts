@@ -24,7 +24,11 @@ const encodeOf = (codec: object): object => Reflect.get(codec, 'encode') as obje
 const decodeOf = (codec: object): object => (codec as { decode: object }).decode
 const traitsOf = (codec: object): Traits | undefined => known.get(encodeOf(codec))
 
-/** Marks a codec as built in. It encodes each value into fresh memory, which saves a copy that takes as long as encoding. @returns the codec */
+/**
+ * Marks a codec as built in. It encodes each value into fresh memory, which saves a copy that takes as long as
+ * encoding.
+ * @returns the codec
+ */
 export function builtIn<V> (format: string, codec: Codec<V>, telling?: (value: V, tell: Tell) => Uint8Array): Codec<V> {
   known.set(encodeOf(codec), { format, telling })
   return codec
@@ -44,7 +48,10 @@ export function onlyReading<V> (codec: Codec<V>): Codec<V> {
   return codec
 }
 
-/** Whether a codec may decode bytes that will be overwritten. Any other codec needs a copy, since its values may be views of the bytes. */
+/**
+ * Whether a codec may decode bytes that will be overwritten. Any other codec needs a copy, since its values may be
+ * views of the bytes.
+ */
 export function onlyReads<V> (codec: Codec<V>): boolean {
   return readers.has(decodeOf(codec))
 }
@@ -62,13 +69,14 @@ export function encodeWith<V> (codec: Codec<V>, value: V, tell: Tell): Uint8Arra
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */
 export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
   const format = traitsOf(codec)?.format
-  // messagePack() never returns a view. V8 keeps short bytes on its heap until somebody asks for their buffer, which takes longer than to encode them
+  // messagePack() never returns a view. V8 keeps short bytes on its heap until somebody asks for their buffer, which
+  // takes longer than to encode them
   return format === DEFAULT_FORMAT || (format !== undefined && encoded.byteLength === encoded.buffer.byteLength)
 }
 
 /**
- * A buffer that short values share when they are handed out, as Node's own short Buffers do. A buffer for each costs five times as much, mostly in
- * garbage collection. Its bytes are never overwritten.
+ * A buffer that short values share when they are handed out, as Node's own short Buffers do. A buffer for each costs
+ * five times as much, mostly in garbage collection. Its bytes are never overwritten.
  */
 export class SharedBytes extends ArrayBuffer {
   /** The largest size of a new buffer. An adopted one may be twice as large. */
@@ -80,7 +88,10 @@ export class SharedBytes extends ArrayBuffer {
     markAsUntransferable(this)
   }
 
-  /** Lets values share the buffer of `bytes`, if that is small and holds little else. Nobody may write to it afterwards. @returns whether they may */
+  /**
+   * Lets values share the buffer of `bytes`, if that is small and holds little else. Nobody may write to it afterwards.
+   * @returns whether they may
+   */
   static adopt ({ buffer, length }: Uint8Array): boolean {
     if (buffer.byteLength > 2 * SharedBytes.SIZE || length < buffer.byteLength * WHOLE_FROM) return false
     markAsUntransferable(Object.setPrototypeOf(buffer, SharedBytes.prototype) as SharedBytes)
@@ -105,8 +116,11 @@ export function bytes (): Codec<Uint8Array> {
     },
     decode (encoded) {
       const { buffer, length } = encoded
-      // a view would keep its whole buffer alive. Bytes that (nearly) fill theirs are a cached value, or arrived alone behind a frame's head
-      return (length <= MAX_SHARING_BYTES && buffer instanceof SharedBytes) || length >= buffer.byteLength * WHOLE_FROM ? encoded : pool.copy(encoded)
+      // a view would keep its whole buffer alive. Bytes that (nearly) fill theirs are a cached value, or arrived alone
+      // behind a frame's head
+      return (length <= MAX_SHARING_BYTES && buffer instanceof SharedBytes) || length >= buffer.byteLength * WHOLE_FROM
+        ? encoded
+        : pool.copy(encoded)
     }
   })
 }

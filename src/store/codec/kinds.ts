@@ -1,6 +1,7 @@
 // The kinds of values that MessagePack has no form for. Each travels as an array that begins with the byte 0xc1, which
-// MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value instead of misreading it.
-// docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class becomes the result of its toJSON, or else its data.
+// MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value
+// instead of misreading it. docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class
+// becomes the result of its toJSON, or else its data.
 
 // eslint-disable-next-line @typescript-eslint/triple-slash-reference -- ambient declarations cannot be imported
 /// <reference path="./msgpackr.d.ts" />
@@ -13,14 +14,21 @@ import { isPlainList } from './plain-list.js'
 export type Tell = (what: string) => void
 
 const MAX_DEPTH = 500
-const ERRORS: Readonly<Record<string, ErrorConstructor>> = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError }
+const ERRORS: Readonly<Record<string, ErrorConstructor>> = {
+  EvalError,
+  RangeError,
+  ReferenceError,
+  SyntaxError,
+  TypeError,
+  URIError
+}
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
 const LEFT_OUT = Symbol('left out')
 const WAY_OUT = 'return plain data from the loader, or give the group a codec'
 
 /**
- * msgpackr writes -0 as 0. Members that know no kinds would refuse a kind for it, and -0 is common (Math.round(-0.2)), so it is written as a plain
- * double. The extension type is never sent: it only has to be a number that no byte can be.
+ * msgpackr writes -0 as 0. Members that know no kinds would refuse a kind for it, and -0 is common (Math.round(-0.2)),
+ * so it is written as a plain double. The extension type is never sent: it only has to be a number that no byte can be.
  */
 class MinusZero {}
 const MINUS_ZERO = new MinusZero()
@@ -34,7 +42,10 @@ addExtension({
   }) as unknown as () => Uint8Array
 })
 
-/** Converts a value into a form that MessagePack can write. @throws TypeError that names a part that holds no data, and where it is */
+/**
+ * Converts a value into a form that MessagePack can write.
+ * @throws TypeError that names a part that holds no data, and where it is
+ */
 export function toPlain (value: unknown, tell: Tell): unknown {
   return new Writer(tell).write(value)
 }
@@ -60,10 +71,15 @@ class Writer {
   readonly #tell: Tell
   #written = 0
   readonly #lately = new Set<object>()
-  /** The original ancestors of the value that is being written. A circular reference is written as an index into this. */
+  /**
+   * The original ancestors of the value that is being written. A circular reference is written as an index into this.
+   */
   readonly #around: object[] = []
   readonly #path: string[] = []
-  /** How many ancestors are instances of a class. Inside one, functions and symbols are skipped; elsewhere they are refused. */
+  /**
+   * How many ancestors are instances of a class. Inside one, functions and symbols are skipped; elsewhere they are
+   * refused.
+   */
   #instances = 0
 
   constructor (tell: Tell) {
@@ -103,13 +119,18 @@ class Writer {
     return written
   }
 
-  /** Refuses tangled values. An object is written once for each path to it, and fifteen objects that all link to each other have more paths than can ever be written. */
+  /**
+   * Refuses tangled values. An object is written once for each path to it, and fifteen objects that all link to each
+   * other have more paths than can ever be written.
+   */
   #count (value: object): void {
     if (this.#around.length < TANGLED) return
     const turn = ++this.#written % (2 * MANY)
     if (turn >= MANY) this.#lately.add(value)
     if (turn !== 0) return
-    if (this.#lately.size < MANY / 10) throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
+    if (this.#lately.size < MANY / 10) {
+      throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
+    }
     this.#lately.clear()
   }
 
@@ -125,7 +146,9 @@ class Writer {
     if (types.isBoxedPrimitive(value)) return [C1, 'boxed', this.write(value.valueOf())]
     const tag = Object.prototype.toString.call(value)
     if (tag === '[object URL]') return [C1, 'url', this.write((value as URL).href)]
-    return tag === '[object URLSearchParams]' ? [C1, 'query', this.write((value as URLSearchParams).toString())] : undefined
+    return tag === '[object URLSearchParams]'
+      ? [C1, 'query', this.write((value as URLSearchParams).toString())]
+      : undefined
   }
 
   #view (value: ArrayBufferView): unknown {
@@ -182,11 +205,20 @@ class Writer {
     return written
   }
 
-  /** Writes an error with those of its own properties that are data: the error of a failed request may hold the request and its socket. */
+  /**
+   * Writes an error with those of its own properties that are data: the error of a failed request may hold the request
+   * and its socket.
+   */
   #error (error: Error): unknown {
     const { name, message, stack } = error
     this.#as(name, error, undefined)
-    const written: unknown[] = [C1, 'error', this.write(String(name)), this.write(String(message)), this.write(String(stack))]
+    const written: unknown[] = [
+      C1,
+      'error',
+      this.write(String(name)),
+      this.write(String(message)),
+      this.write(String(stack))
+    ]
     const own = Object.keys(error).filter(key => !['name', 'message', 'stack', 'cause', 'errors'].includes(key))
     for (const key of ['cause', 'errors'].filter(key => Object.hasOwn(error, key)).concat(own)) {
       const [depth, steps, instances] = [this.#around.length, this.#path.length, this.#instances]
@@ -202,7 +234,9 @@ class Writer {
   }
 
   #said (value: object, toJSON: (key: string) => unknown): unknown {
-    if (!isPlainObject(value)) this.#tell(`${this.#where()} is an instance of ${classOf(value)}: callers get what its toJSON() says`)
+    if (!isPlainObject(value)) {
+      this.#tell(`${this.#where()} is an instance of ${classOf(value)}: callers get what its toJSON() says`)
+    }
     const said = toJSON.call(value, this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
     if (said === value) throw this.#refusal('has a toJSON() that returns the object itself')
     return this.write(said)
@@ -224,7 +258,11 @@ class Writer {
   /** Reports an instance of a subclass of a supported type, which comes back as that type. */
   #as<T> (kind: string, value: object, written: T): T {
     const name = classOf(value)
-    if (name !== kind && name !== 'Object') this.#tell(`${this.#where()} is an instance of ${name}: callers get ${/^[AEIOU]/.test(kind) ? 'an' : 'a'} ${kind}`)
+    if (name !== kind && name !== 'Object') {
+      this.#tell(
+        `${this.#where()} is an instance of ${name}: callers get ${/^[AEIOU]/.test(kind) ? 'an' : 'a'} ${kind}`
+      )
+    }
     return written
   }
 
@@ -239,7 +277,18 @@ class Writer {
 }
 
 const VIEWS: Readonly<Record<string, new (buffer: ArrayBuffer) => ArrayBufferView>> = {
-  DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array, Float64Array, BigInt64Array, BigUint64Array
+  DataView,
+  Int8Array,
+  Uint8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float32Array,
+  Float64Array,
+  BigInt64Array,
+  BigUint64Array
 }
 
 function isError (value: object): value is Error {
@@ -255,20 +304,35 @@ function isPlainObject (value: object): boolean {
 function classOf (value: object): string {
   const { constructor } = value as { constructor?: unknown }
   // bundlers add a suffix like $1 to classes that they rename
-  return typeof constructor === 'function' && constructor.name !== '' ? constructor.name.replace(/\$\d*$/, '') : 'a class'
+  return typeof constructor === 'function' && constructor.name !== ''
+    ? constructor.name.replace(/\$\d*$/, '')
+    : 'a class'
 }
 
 /** Why an instance of a class holds nothing that could be cached, and what to do; undefined = it holds data. */
 function noData (value: object): string | undefined {
-  const has = (...names: string[]): boolean => names.every(name => typeof (value as Record<string, unknown>)[name] === 'function')
+  const has = (...names: string[]): boolean =>
+    names.every(name => typeof (value as Record<string, unknown>)[name] === 'function')
   if (has('then')) return 'which is a value to come: await it'
-  if (has('arrayBuffer')) return 'which is read only once or piece by piece: return what `await value.json()`, `text()` or `arrayBuffer()` brings'
-  if (has('on', 'emit') || has('addEventListener') || has('getReader') || has('getWriter')) return `which is something at work, and no data: ${WAY_OUT}`
+  if (has('arrayBuffer')) {
+    return 'which is read only once or piece by piece: return what `await value.json()`, `text()` or `arrayBuffer()` brings'
+  }
+  if (has('on', 'emit') || has('addEventListener') || has('getReader') || has('getWriter')) {
+    return `which is something at work, and no data: ${WAY_OUT}`
+  }
   if (has('next')) return 'which is read only once: return `[...value]`'
-  if (types.isWeakMap(value) || types.isWeakSet(value) || value instanceof WeakRef || types.isExternal(value)) return `which holds no data that could be read: ${WAY_OUT}`
+  if (types.isWeakMap(value) || types.isWeakSet(value) || value instanceof WeakRef || types.isExternal(value)) {
+    return `which holds no data that could be read: ${WAY_OUT}`
+  }
   if (Object.keys(value).length > 0) return undefined
-  for (let prototype = Object.getPrototypeOf(value) as object; Object.getPrototypeOf(prototype) !== null; prototype = Object.getPrototypeOf(prototype) as object) {
-    const isHidden = Symbol.iterator in prototype || Object.values(Object.getOwnPropertyDescriptors(prototype)).some(property => property.get !== undefined)
+  for (
+    let prototype = Object.getPrototypeOf(value) as object;
+    Object.getPrototypeOf(prototype) !== null;
+    prototype = Object.getPrototypeOf(prototype) as object
+  ) {
+    const isHidden =
+      Symbol.iterator in prototype ||
+      Object.values(Object.getOwnPropertyDescriptors(prototype)).some(property => property.get !== undefined)
     if (isHidden) return `whose data only its methods give: ${WAY_OUT}, or give the class a toJSON()`
   }
   return undefined
@@ -280,8 +344,21 @@ class Reader {
 
   read (value: unknown): unknown {
     if (typeof value === 'function') throw foreign()
-    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || value instanceof Date || value instanceof RegExp || value instanceof ArrayBuffer) return value
-    if (Array.isArray(value)) return value[0] === C1 ? this.#kind(value) : this.#within(value, array => { for (const [i, part] of array.entries()) array[i] = this.read(part) })
+    if (
+      typeof value !== 'object' ||
+      value === null ||
+      ArrayBuffer.isView(value) ||
+      value instanceof Date ||
+      value instanceof RegExp ||
+      value instanceof ArrayBuffer
+    ) { return value }
+    if (Array.isArray(value)) {
+      return value[0] === C1
+        ? this.#kind(value)
+        : this.#within(value, array => {
+          for (const [i, part] of array.entries()) array[i] = this.read(part)
+        })
+    }
     if (value instanceof Set) {
       return this.#within(value as Set<unknown>, set => {
         const parts = [...set]
@@ -290,7 +367,9 @@ class Reader {
       })
     }
     if (Object.getPrototypeOf(value) !== Object.prototype) throw foreign()
-    return this.#within(value as Record<string, unknown>, object => { for (const name of Object.keys(object)) object[name] = this.read(object[name]) })
+    return this.#within(value as Record<string, unknown>, object => {
+      for (const name of Object.keys(object)) object[name] = this.read(object[name])
+    })
   }
 
   #within<T extends object> (value: T, fill: (value: T) => void): T {
@@ -303,18 +382,33 @@ class Reader {
   #kind ([, kind, ...parts]: readonly unknown[]): unknown {
     const [first, second, third] = parts
     switch (kind) {
-      case 'text': return bytesOf(first).toString('utf16le')
-      case 'url': return new URL(this.#text(first))
-      case 'query': return new URLSearchParams(this.#text(first))
-      case 'boxed': return Object(this.read(first))
-      case 'view': return viewOf(second, first)
-      case 'map': return this.#within(new Map<unknown, unknown>(), map => { for (let i = 0; i < parts.length; i += 2) map.set(this.read(parts[i]), this.read(parts[i + 1])) })
-      case 'object': return this.#within({}, object => { this.#define(object, parts) })
-      case 'list': return this.#within([], array => {
-        this.#define(array, parts.slice(1))
-        setLength(array, first)
-      })
-      case 'error': return this.#within(errorOf(this.#text(first), this.#text(second), this.#text(third)), error => { this.#define(error, parts.slice(3), ['cause', 'errors']) })
+      case 'text':
+        return bytesOf(first).toString('utf16le')
+      case 'url':
+        return new URL(this.#text(first))
+      case 'query':
+        return new URLSearchParams(this.#text(first))
+      case 'boxed':
+        return Object(this.read(first))
+      case 'view':
+        return viewOf(second, first)
+      case 'map':
+        return this.#within(new Map<unknown, unknown>(), map => {
+          for (let i = 0; i < parts.length; i += 2) map.set(this.read(parts[i]), this.read(parts[i + 1]))
+        })
+      case 'object':
+        return this.#within({}, object => {
+          this.#define(object, parts)
+        })
+      case 'list':
+        return this.#within([], array => {
+          this.#define(array, parts.slice(1))
+          setLength(array, first)
+        })
+      case 'error':
+        return this.#within(errorOf(this.#text(first), this.#text(second), this.#text(third)), error => {
+          this.#define(error, parts.slice(3), ['cause', 'errors'])
+        })
       case 'around': {
         const around = typeof first === 'number' ? this.#around[first] : undefined
         if (around !== undefined) return around
@@ -333,7 +427,12 @@ class Reader {
   #define (object: object, entries: readonly unknown[], hidden: readonly string[] = []): void {
     for (let i = 0; i < entries.length; i += 2) {
       const name = this.#text(entries[i])
-      Object.defineProperty(object, name, { value: this.read(entries[i + 1]), enumerable: !hidden.includes(name), configurable: true, writable: true })
+      Object.defineProperty(object, name, {
+        value: this.read(entries[i + 1]),
+        enumerable: !hidden.includes(name),
+        configurable: true,
+        writable: true
+      })
     }
   }
 }
@@ -349,7 +448,10 @@ function bytesOf (value: unknown): Buffer {
 
 /** Rebuilds a typed array that msgpackr does not know, if this version of Node.js has it. */
 function viewOf (value: unknown, name: unknown): unknown {
-  const Kind = name === 'Float16Array' ? (globalThis as Record<string, unknown>)[name] as new (buffer: ArrayBufferLike) => unknown : undefined
+  const Kind =
+    name === 'Float16Array'
+      ? ((globalThis as Record<string, unknown>)[name] as new (buffer: ArrayBufferLike) => unknown)
+      : undefined
   if (Kind === undefined) throw new TypeError(`there is no ${String(name)} in this version of Node.js`)
   return new Kind(new Uint8Array(bytesOf(value)).buffer)
 }
@@ -363,8 +465,13 @@ function setLength (array: unknown[], length: unknown): void {
 }
 
 function errorOf (name: string, message: string, stack: string): Error {
-  const error = name === 'AggregateError' ? new AggregateError([], message) : new (Object.hasOwn(ERRORS, name) ? ERRORS[name] as ErrorConstructor : Error)(message)
-  const define = (key: string, value: string): void => { Object.defineProperty(error, key, { value, configurable: true, writable: true, enumerable: false }) }
+  const error =
+    name === 'AggregateError'
+      ? new AggregateError([], message)
+      : new (Object.hasOwn(ERRORS, name) ? (ERRORS[name] as ErrorConstructor) : Error)(message)
+  const define = (key: string, value: string): void => {
+    Object.defineProperty(error, key, { value, configurable: true, writable: true, enumerable: false })
+  }
   if (error.name !== name) define('name', name)
   define('stack', stack)
   return error

@@ -14,12 +14,13 @@ const MAX_KEPT_BUFFER = 64 * 1024
 const MAX_DEPTH = 500
 
 /**
- * MessagePack. What `structuredClone` keeps comes back as it went in: plain data, BigInts, Dates, Maps, Sets, Errors, regular
- * expressions, typed arrays, circular references; Buffers and URLs as well. An instance of a class comes back as the result of its `toJSON`,
- * or else as a plain object with its data. Anything that holds no data, like a function or a socket, is refused with a TypeError that says where it is.
+ * MessagePack. What `structuredClone` keeps comes back as it went in: plain data, BigInts, Dates, Maps, Sets, Errors,
+ * regular expressions, typed arrays, circular references; Buffers and URLs as well. An instance of a class comes back
+ * as the result of its `toJSON`, or else as a plain object with its data. Anything that holds no data, like a function
+ * or a socket, is refused with a TypeError that says where it is.
  *
- * Records are off: they would make a value depend on the ones before it. So are msgpackr's references: a few hostile bytes could make a value
- * that takes ages to walk.
+ * Records are off: they would make a value depend on the ones before it. So are msgpackr's references: a few hostile
+ * bytes could make a value that takes ages to walk.
  */
 export function messagePack<V> (): Codec<V> {
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
@@ -38,7 +39,8 @@ export function messagePack<V> (): Codec<V> {
     try {
       encoded = new Uint8Array(packr.pack(plain, RESET_BUFFER_MODE))
     } catch {
-      // an object has more than 65,535 properties. This mode is not the default, because counting properties first takes a third longer
+      // an object has more than 65,535 properties. This mode is not the default, because counting properties first
+      // takes a third longer
       encoded = new Uint8Array(new Packr({ ...options, variableMapSize: true }).pack(plain))
     }
     // packr's buffer grew for this value, and would never shrink
@@ -54,7 +56,10 @@ export function messagePack<V> (): Codec<V> {
   }, encode))
 }
 
-/** Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest off its heap. Both cost more than decoding a row. */
+/**
+ * Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest
+ * off its heap. Both cost more than decoding a row.
+ */
 const desk = Buffer.alloc(1_024)
 
 /** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
@@ -80,7 +85,10 @@ const WHOLE = new Set<unknown>([
   BigInt64Array, BigUint64Array
 ].map(({ prototype }) => prototype as unknown))
 
-/** Whether msgpackr can write the whole value as it is. That is nearly always so, which is why this check tracks no path and makes no copy. */
+/**
+ * Whether msgpackr can write the whole value as it is. That is nearly always so, which is why this check tracks no path
+ * and makes no copy.
+ */
 function isPlain (value: unknown, depth: number): boolean {
   switch (typeof value) {
     case 'number': return value !== 0 || !Object.is(value, -0)
@@ -99,7 +107,9 @@ function isPlainObject (value: object, depth: number): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) {
     for (const name of Object.keys(value)) {
-      if (name === '__proto__' || !isPlainText(name) || !isPlain((value as Record<string, unknown>)[name], depth + 1)) return false
+      if (name === '__proto__' || !isPlainText(name) || !isPlain((value as Record<string, unknown>)[name], depth + 1)) {
+        return false
+      }
     }
     return true
   }
@@ -112,7 +122,10 @@ function isPlainObject (value: object, depth: number): boolean {
   return WHOLE.has(prototype)
 }
 
-/** Whether msgpackr decoded plain data only. Otherwise the value has kinds of our own, or something that no honest member sends. */
+/**
+ * Whether msgpackr decoded plain data only. Otherwise the value has kinds of our own, or something that no honest
+ * member sends.
+ */
 function isPlainlyRead (value: unknown): boolean {
   if (typeof value === 'function') return false
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return true

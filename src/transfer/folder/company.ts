@@ -1,5 +1,5 @@
-// Tracks the other members that a process has met, as far as they decide whether its values may be kept: a member that was lost, or that has another folder, can remove
-// a value without a trace in this folder.
+// Tracks the other members that a process has met, as far as they decide whether its values may be kept: a member that
+// was lost, or that has another folder, can remove a value without a trace in this folder.
 
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { putLast } from '../../util/limits.js'
@@ -16,8 +16,9 @@ export interface CompanyInit {
 }
 
 /**
- * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another folder, and ends; 2. the next one here is
- * alone for a moment, and stops; 3. the other one removes a value, and stops; 4. a third one starts here, and nobody tells it.
+ * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another
+ * folder, and ends; 2. the next one here is alone for a moment, and stops; 3. the other one removes a value, and stops;
+ * 4. a third one starts here, and nobody tells it.
  */
 const STRANGERS = 'strangers'
 
@@ -70,14 +71,21 @@ export class Company {
     this.#lost.delete(id)
   }
 
-  /** Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have removed something. */
+  /**
+   * Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have
+   * removed something.
+   */
   async lose (id: string): Promise<void> {
     if (!this.clients.has(id)) this.#apart.add(id)
     putLast(this.#lost, id, this.#init.clock.now(), MAX_MEMBERS)
     if (await this.#init.isDead(id)) this.#apart.delete(id)
   }
 
-  /** Notes that a member has joined. A member that shares the folder has left a mark before that. @param lives - all lives in the folder now @returns whether it is the first member that does not share the folder */
+  /**
+   * Notes that a member has joined. A member that shares the folder has left a mark before that.
+   * @param lives - all lives in the folder now
+   * @returns whether it is the first member that does not share the folder
+   */
   async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
     const isClient = this.clients.has(id)
     let life: Life | undefined
@@ -93,7 +101,10 @@ export class Company {
     return isFirst && this.#stranger === id
   }
 
-  /** Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long enough to have met any. */
+  /**
+   * Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long
+   * enough to have met any.
+   */
   async settle (): Promise<void> {
     if (!this.fearsStrangers || this.#stranger !== undefined) return
     await this.#init.storage.remove(STRANGERS)

@@ -74,7 +74,8 @@ async function syncNames (folder: string): Promise<void> {
 
 /** Names the processes whose pids this one sees: those of its machine, and on Linux of its container. */
 async function pidSpace (): Promise<string> {
-  const container = process.platform === 'linux' ? await readlink('/proc/self/ns/pid').catch(() => `unknown to ${process.pid}`) : 'all'
+  const container =
+    process.platform === 'linux' ? await readlink('/proc/self/ns/pid').catch(() => `unknown to ${process.pid}`) : 'all'
   return `${thisMachine()} ${container}`
 }
 

@@ -10,7 +10,11 @@ const OF_CLUSTER = /^[0-9a-f]{16}$/
 /** Matches the names that even an empty volume may have. */
 const OF_SYSTEM = /^(?:\.|lost\+found$)/
 
-/** Deletes what stopped processes have left. The marks of running processes stay: without them, others would trust older values. @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster */
+/**
+ * Deletes what stopped processes have left. The marks of running processes stay: without them, others would trust older
+ * values.
+ * @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster
+ */
 export async function forgetLeft (folder: string): Promise<number | undefined> {
   const names = (await readdir(folder)).filter(name => !OF_SYSTEM.test(name))
   const clusters = names.filter(name => OF_CLUSTER.test(name))

@@ -1,5 +1,6 @@
-// Values that outlive a stop of everything. A process that stops writes its values to a folder, and later processes take up those of their own keys.
-// They treat it as a former owner that cannot be asked again: lives.ts decides whether a removal may have happened since that nobody remembers.
+// Values that outlive a stop of everything. A process that stops writes its values to a folder, and later processes
+// take up those of their own keys. They treat it as a former owner that cannot be asked again: lives.ts decides whether
+// a removal may have happened since that nobody remembers.
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../../util/clock.js'
@@ -22,7 +23,10 @@ import type { FolderKey, Storage } from './sealed-file.js'
 export interface KeptGroup {
   readonly format: string
   readonly memory: {
-    /** Keys of all fresh values in main, most recently used first. Values that a stopping member has handed over are among them. */
+    /**
+     * Keys of all fresh values in main, most recently used first. Values that a stopping member has handed over are
+     * among them.
+     */
     left (): Iterable<{ key: string }>
     toSend (key: string): SentValue | undefined
   }
@@ -40,7 +44,10 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   hasLooked: () => boolean
   /** Asks a member what was removed in the last `elapsed` milliseconds. @returns false = it does not know all of it */
   hear: (id: string, elapsed: number) => Promise<boolean>
-  /** Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to tell what they removed since. */
+  /**
+   * Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to tell
+   * what they removed since.
+   */
   holdSince: (elapsed: number) => void
   /** What this process has heard of removals. */
   removals: () => Pick<Testament, 'removals' | 'removedAgo' | 'completeFor'>
@@ -48,8 +55,17 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   isOwn: (key: string, group: string) => boolean
   /** Resolves when all members have told this process what it missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
-  /** Stores values of a group, as from a former owner; to be called right after {@link mayTake}. The values have outlived the removals in `heard`; this process has heard of all others `since` it began. @returns false = the group can read none of them */
-  take: (group: string, format: string, values: readonly SentValue[], removals: { heard: ReadonlySet<Ticket>, since: number }) => boolean
+  /**
+   * Stores values of a group, as from a former owner; to be called right after {@link mayTake}. The values have
+   * outlived the removals in `heard`; this process has heard of all others `since` it began.
+   * @returns false = the group can read none of them
+   */
+  take: (
+    group: string,
+    format: string,
+    values: readonly SentValue[],
+    removals: { heard: ReadonlySet<Ticket>; since: number }
+  ) => boolean
   /** The present moment, by clocks that go on while no process runs. */
   moment: () => Moment
   clock: Clock
@@ -99,28 +115,35 @@ export class KeptValues {
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
-      this.#estate = isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
+      this.#estate =
+        isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // restore the groups that were created before this call
       for (const group of this.#init.groups.keys()) this.restore(group)
     })
   }
 
-  /** If the mark cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2. this process removes a value, and ends without a trace; 3. the next one finds the old value. */
+  /**
+   * If the mark cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2.
+   * this process removes a value, and ends without a trace; 3. the next one finds the old value.
+   */
   async #mark (): Promise<void> {
     try {
       await this.#init.storage.mark(aliveName(this.#life))
     } catch (err) {
       await this.#removeOlder().catch((cause: unknown) => {
-        throw new Error(`${messageOf(err)}. Empty the folder before a process can use it again: it has values that this one may remove`, { cause })
+        throw new Error(
+          `${messageOf(err)}. Empty the folder before a process can use it again: it has values that this one may remove`,
+          { cause }
+        )
       })
       throw err
     }
   }
 
   /**
-   * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise their marks would keep all later processes from taking
-   * values up, until one has lived for {@link FOLDER_WINDOW}.
+   * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise
+   * their marks would keep all later processes from taking values up, until one has lived for {@link FOLDER_WINDOW}.
    *
    * @returns whether the folder was in that state
    */
@@ -149,7 +172,9 @@ export class KeptValues {
     else if (kind === 'join') this.#company.clients.delete(id)
     if (kind === 'fail') void this.#company.lose(id)
     else this.#company.heardFrom(id)
-    if (kind === 'join' && this.#estate !== undefined) void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
+    if (kind === 'join' && this.#estate !== undefined) {
+      void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
+    }
   }
 
   /** The ring has changed. A member that joined with weight 0 may only have waited for its place. */
@@ -160,7 +185,11 @@ export class KeptValues {
   }
 
   async #meet (id: string): Promise<void> {
-    if (await this.#company.meet(id, this.#lives())) this.#init.warn(`keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`)
+    if (await this.#company.meet(id, this.#lives())) {
+      this.#init.warn(
+        `keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`
+      )
+    }
   }
 
   /** Takes up a group's values from the folder, hot ones first. Never rejects. */
@@ -179,7 +208,9 @@ export class KeptValues {
     for (const life of lives) {
       if (this.#isOver || !this.#init.groups.has(group)) return
       await this.#read(life, group, removed).catch((err: unknown) => {
-        if (!this.#hasFailedToRead) this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
+        if (!this.#hasFailedToRead) {
+          this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
+        }
         this.#hasFailedToRead = true
       })
     }
@@ -201,20 +232,36 @@ export class KeptValues {
       if (this.#isOver) return
       const elapsed = clock.now() - writtenAt
       const values = (records as Array<[string, Uint8Array, number, number, string[], number?]>)
-        .map(([key, bytes, old, age, tags, ttl = old]) => ({ key, bytes, ttl: ttl - elapsed, age: age + elapsed, tags }))
+        .map(([key, bytes, old, age, tags, ttl = old]) => ({
+          key,
+          bytes,
+          ttl: ttl - elapsed,
+          age: age + elapsed,
+          tags
+        }))
         .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
-      if (mayTake && values.length > 0) isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
+      if (mayTake && values.length > 0) {
+        isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
+      }
       await untilNextRound(clock)
     }
-    if (isReadable === false) throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
+    if (isReadable === false) {
+      throw new Error(`they were written by another codec, whose format is ${JSON.stringify(format)}`)
+    }
   }
 
-  /** Decides which values may be taken up. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a mark: they may be about to join. Never rejects. */
+  /**
+   * Decides which values may be taken up. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a
+   * mark: they may be about to join. Never rejects.
+   */
   async #judge (): Promise<Inheritance> {
     const { clock } = this.#init
     const end = clock.now() + FOLDER_PATIENCE
     const testaments = new Map<string, EndedLife>()
-    /** Members that have told what was removed, and since when by {@link Clock.now}. This process hears of their later removals like any member. */
+    /**
+     * Members that have told what was removed, and since when by {@link Clock.now}. This process hears of their later
+     * removals like any member.
+     */
     const told = new Map<string, number>()
     let estate = NOTHING
     await this.#orWarn('takes up no values', async () => {
@@ -223,7 +270,9 @@ export class KeptValues {
         const lives = await this.#otherLives()
         try {
           // another process may still be writing
-          for (const life of lives.filter(isEnded)) if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
+          for (const life of lives.filter(isEnded)) {
+            if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
+          }
         } catch (err) {
           // another process may be clearing the folder
           if (isLate || (err as NodeJS.ErrnoException).code !== 'ENOENT') throw err
@@ -231,8 +280,11 @@ export class KeptValues {
         }
         const ended = lives.flatMap(life => testaments.get(nameOfLife(life)) ?? [])
         let sound = await this.#soundOf(lives, ended, told)
-        // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark shows that it is another one
-        if ((await this.#otherLives()).some(life => !lives.some(known => nameOfLife(known) === nameOfLife(life)))) sound = undefined
+        // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark
+        //    shows that it is another one
+        if ((await this.#otherLives()).some(life => !lives.some(known => nameOfLife(known) === nameOfLife(life)))) {
+          sound = undefined
+        }
         if (sound === undefined && !isLate) continue
         estate = { lives: sound ?? [], removed: new Removed(ended) }
         return
@@ -241,8 +293,15 @@ export class KeptValues {
     return estate
   }
 
-  /** The lives none of whose values can have been removed unnoticed, the last to end first; undefined = a member may still tell more. */
-  async #soundOf (lives: readonly Life[], ended: readonly EndedLife[], told: Map<string, number>): Promise<readonly EndedLife[] | undefined> {
+  /**
+   * The lives none of whose values can have been removed unnoticed, the last to end first; undefined = a member may
+   * still tell more.
+   */
+  async #soundOf (
+    lives: readonly Life[],
+    ended: readonly EndedLife[],
+    told: Map<string, number>
+  ): Promise<readonly EndedLife[] | undefined> {
     const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
     if (!hasLooked()) return undefined
     const now = moment()
@@ -250,17 +309,22 @@ export class KeptValues {
     const longestSince = (then: Moment): number => isSameBoot(then, now) ? elapsedSince(then, now) : Infinity
     const elapsed = Math.max(0, ...ended.map(({ at }) => longestSince(at)))
     const members = others()
-    const haveTold = await Promise.all(members.map(async id => {
-      // a process that never met the member knows of none of its removals
-      const unmet = lives.filter(other => other.id === id && !isEnded(other)).flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
-      const wanted = Math.max(elapsed, ...unmet.map(longestSince))
-      const since = clock.now() - wanted
-      // clock readings differ a little between two checks, and a member reports some seconds more than it is asked for
-      if ((told.get(id) ?? Infinity) <= since + LOOK) return true
-      if (!await hear(id, wanted)) return false
-      told.set(id, since)
-      return true
-    }))
+    const haveTold = await Promise.all(
+      members.map(async id => {
+        // a process that never met the member knows of none of its removals
+        const unmet = lives
+          .filter(other => other.id === id && !isEnded(other))
+          .flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
+        const wanted = Math.max(elapsed, ...unmet.map(longestSince))
+        const since = clock.now() - wanted
+        // clock readings differ a little between two checks, and a member reports some seconds more than it is asked
+        // for
+        if ((told.get(id) ?? Infinity) <= since + LOOK) return true
+        if (!(await hear(id, wanted))) return false
+        told.set(id, since)
+        return true
+      })
+    )
     if (haveTold.includes(false)) return undefined
     const hasStrangers = members.some(id => !this.#company.clients.has(id) && !lives.some(life => life.id === id))
     const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers })
@@ -282,25 +346,37 @@ export class KeptValues {
     return (await this.#lives()).filter(life => nameOfLife(life) !== nameOfLife(this.#life))
   }
 
-  /** Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to take it up. From then on the members know better what was removed. */
+  /**
+   * Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to take it up. From then on
+   * the members know better what was removed.
+   */
   async #clear (): Promise<void> {
     const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
     if (this.#isOver) return
     this.#estate &&= Promise.resolve(NOTHING)
     await this.#orWarn('cannot clear its folder', async () => {
-      await this.#removeKilled((await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id)))
+      await this.#removeKilled(
+        (await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id))
+      )
       await this.#company.settle()
     })
   }
 
-  /** Deletes the files of processes that ended before this one began. The oldest go first, because the later ones show that they are of no use. */
+  /**
+   * Deletes the files of processes that ended before this one began. The oldest go first, because the later ones show
+   * that they are of no use.
+   */
   async #removeOlder (): Promise<void> {
     for (const path of await this.#older()) await this.#init.storage.remove(path)
   }
 
   async #older (): Promise<string[]> {
-    return (await this.#lives()).filter(isEnded).filter(({ ended }) => ended < this.#began).sort((a, b) => a.ended - b.ended).map(endedName)
+    return (await this.#lives())
+      .filter(isEnded)
+      .filter(({ ended }) => ended < this.#began)
+      .sort((a, b) => a.ended - b.ended)
+      .map(endedName)
   }
 
   async #lives (): Promise<Life[]> {
@@ -308,7 +384,8 @@ export class KeptValues {
   }
 
   /**
-   * Writes this process's values, most recently used first, and what it knew of members and removals. To be called when nothing arrives here any more. Never rejects.
+   * Writes this process's values, most recently used first, and what it knew of members and removals. To be called when
+   * nothing arrives here any more. Never rejects.
    *
    * @param others - peer ids of the members that go on living
    * @param limits - `end`, by {@link Clock.now}: writing stops then, and the values written so far are kept
@@ -329,7 +406,11 @@ export class KeptValues {
       // makes room. This process's mark shows that they are of no use, so each may go even if another cannot
       for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
       const { unsure, fearsStrangers } = this.#company
-      if (unsure.length === 0 && fearsStrangers) warn('keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since')
+      if (unsure.length === 0 && fearsStrangers) {
+        warn(
+          'keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since'
+        )
+      }
       await this.#write([...survivors, ...unsure], end, unsure.length === 0 && !fearsStrangers ? maxBytes : 0)
       // only now: with neither the mark nor the renamed folder, nobody would know that this process has lived
       await storage.remove(aliveName(this.#life))

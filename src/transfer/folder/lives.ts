@@ -1,8 +1,11 @@
-// Which values of earlier processes may be served again. Every process that keeps values in a folder leaves its life there: a mark when it begins, and, when
-// it stops in order, what it knew of the others and of removals in place of the mark. Pure rules.
+// Which values of earlier processes may be served again. Every process that keeps values in a folder leaves its life
+// there: a mark when it begins, and, when it stops in order, what it knew of the others and of removals in place of the
+// mark. Pure rules.
 //
-//   1. A and B stop; 2. C starts, takes the values of A over, removes one, and is killed; 3. D starts. What A had may be old: only C knew.
-//   1. A stops, B lives on; 2. B removes a key, and stops; 3. both start again. B's removals tell which values of A are old.
+//   1. A and B stop; 2. C starts, takes the values of A over, removes one, and is killed; 3. D starts. What A had may
+//      be old: only C knew.
+//   1. A stops, B lives on; 2. B removes a key, and stops; 3. both start again. B's removals tell which values of A are
+//      old.
 
 import { MISSED_MARGIN } from '../../util/constants.js'
 import { EVERY_GROUP, concerns } from '../../rpc/wire/removal.js'
@@ -21,9 +24,14 @@ export interface Life {
 export interface Testament {
   /** Peer ids of the members that lived when it stopped. */
   readonly others: readonly string[]
-  /** Members that it had given up, and not met again: peer ids, and how many milliseconds before its end. Absent = none. */
+  /**
+   * Members that it had given up, and not met again: peer ids, and how many milliseconds before its end. Absent = none.
+   */
   readonly lost?: ReadonlyArray<readonly [id: string, ago: number]>
-  /** When it began, and the lives that it has met since, by {@link nameOfLife}. Absent = it met all that lived beside it. */
+  /**
+   * When it began, and the lives that it has met since, by {@link nameOfLife}. Absent = it met all that lived beside
+   * it.
+   */
   readonly met?: { readonly since: Moment, readonly lives: readonly string[] }
   /** Removals that it had heard of, the latest last. */
   readonly removals: readonly Announced[]
@@ -67,15 +75,19 @@ export function isTimeLost (then: Moment, now: Moment): boolean {
   return !isSameBoot(then, now) && now.time < then.time - DRIFT
 }
 
-/** Between the ends of two processes that lived at the same time; undefined = their clocks disagree, as those of two machines may. */
+/**
+ * Between the ends of two processes that lived at the same time; undefined = their clocks disagree, as those of two
+ * machines may.
+ */
 function between (first: Moment, second: Moment): number | undefined {
   const running = second.uptime - first.uptime
   return Math.abs(running - (second.time - first.time)) > DRIFT ? undefined : Math.max(0, running)
 }
 
 /**
- * Why the values of a process may not be served; undefined = they may, but for those that were removed since. 'untold': somebody lived on who has not told what it removed,
- * and may still do so. 'forgotten': nobody can tell any more. 'taken up': somebody has lived since, and left what was still of use.
+ * Why the values of a process may not be served; undefined = they may, but for those that were removed since. 'untold':
+ * somebody lived on who has not told what it removed, and may still do so. 'forgotten': nobody can tell any more.
+ * 'taken up': somebody has lived since, and left what was still of use.
  */
 export type Doubt = 'untold' | 'forgotten' | 'taken up' | undefined
 
@@ -85,7 +97,10 @@ export interface JudgeInit {
   ended: readonly EndedLife[]
   /** Whether a member lives now, and has told which removals it knows of. */
   isTold: (id: string) => boolean
-  /** Members that live now, and leave no marks here: before they began, others may have lived where they do, and removed something. */
+  /**
+   * Members that live now, and leave no marks here: before they began, others may have lived where they do, and removed
+   * something.
+   */
   hasStrangers: boolean
 }
 
@@ -138,9 +153,11 @@ export class Judge {
 }
 
 /**
- * 1. A network is split; 2. A starts on one side, and never hears of B on the other; 3. B removes a value that A has; 4. both stop.
+ * 1. A network is split; 2. A starts on one side, and never hears of B on the other; 3. B removes a value that A has;
+ *    4. both stop.
  *
- * @returns when a process began that lived beside another one and never met it; undefined = it met that one, or they lived at other times
+ * @returns when a process began that lived beside another one and never met it; undefined = it met that one, or they
+ * lived at other times
  */
 export function unmetSince ({ began, ended, met }: EndedLife, other: Life): Moment | undefined {
   const livedBeside = other.began <= ended && (other.ended ?? Infinity) >= began
@@ -172,24 +189,43 @@ export class Removed {
     }
   }
 
-  /** @param life - of the process that had the value @param heard - removals that it had heard of: its value came after them */
-  has (group: string, { key, tags }: { key: string, tags: readonly string[] }, life: EndedLife, heard: ReadonlySet<Ticket>): boolean {
-    return ['', key, ...tags].some(name => this.#byName.get(name)?.some(known =>
-      [group, EVERY_GROUP].includes(known.removal.group) && !heard.has(known.ticket) &&
-      concerns(known.removal, key, tags) && mayHaveMissed(life, known)))
+  /**
+   * @param life - of the process that had the value
+   * @param heard - removals that it had heard of: its value came after them
+   */
+  has (
+    group: string,
+    { key, tags }: { key: string; tags: readonly string[] },
+    life: EndedLife,
+    heard: ReadonlySet<Ticket>
+  ): boolean {
+    return ['', key, ...tags].some(name =>
+      this.#byName
+        .get(name)
+        ?.some(
+          known =>
+            [group, EVERY_GROUP].includes(known.removal.group) &&
+            !heard.has(known.ticket) &&
+            concerns(known.removal, key, tags) &&
+            mayHaveMissed(life, known)
+        )
+    )
   }
 }
 
 /**
- * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it: 1. a firewall refuses between the two, and the only
- * member that reaches both leaves; 2. each takes the other for dead, and removes something; 3. both stop.
+ * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it: 1.
+ * a firewall refuses between the two, and the only member that reaches both leaves; 2. each takes the other for dead,
+ * and removes something; 3. both stop.
  */
 function mayHaveMissed (life: EndedLife, { by, ago }: KnownRemoval): boolean {
-  // however old the removal is, and though that costs sound values: 1. B removes a key while A is apart; 2. C starts, and takes the value over from A, which leaves;
+  // however old the removal is, and though that costs sound values: 1. B removes a key while A is apart; 2. C starts,
+  // and takes the value over from A, which leaves;
   // 3. C stops before B has told it of the removal; 4. B stops
   if (by.ended >= life.ended || life.others.includes(by.id) || lostBefore(life, by) !== undefined) return true
   const unmet = unmetSince(life, by)
-  // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may be days old
+  // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may
+  // be days old
   return unmet !== undefined && ago <= (between(unmet, by.at) ?? Infinity) + MISSED_MARGIN
 }
 

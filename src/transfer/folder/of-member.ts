@@ -1,4 +1,5 @@
-// Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has heard of, and the keys that it owns.
+// Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
+// heard of, and the keys that it owns.
 
 import { KeptValues } from './kept-values.js'
 import type { SentValue } from '../../store/group-memory.js'
@@ -6,7 +7,10 @@ import type { RingCore } from '../../cluster/ring-core.js'
 import type { KeptValuesInit } from './kept-values.js'
 import type { CacheGroup } from '../../read/cache-group.js'
 
-export interface ValuesOfMemberInit extends Pick<KeptValuesInit, 'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'> {
+export interface ValuesOfMemberInit extends Pick<
+  KeptValuesInit,
+  'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'
+> {
   core: RingCore
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   /** Whether this process has looked for other members wherever it can. */
@@ -31,11 +35,18 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     mayTake: () => coherence.mayTakeOver(),
     take: (group, format, values, { heard, since }) => {
       const { takeOverCheck } = coherence
-      const isCurrent = ({ key, tags }: SentValue): boolean => takeOverCheck.remembersAll(group, key, tags, since) && takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
+      const isCurrent = ({ key, tags }: SentValue): boolean =>
+        takeOverCheck.remembersAll(group, key, tags, since) &&
+        takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
       const server = groups.get(group)
       const taken = values.filter(isCurrent).map(value => server?.takeOver(value, format))
       // a codec without a format counts as the right one if it can decode a value
-      return taken.length === 0 || taken.includes(true) || (format !== '' && format === server?.format) || awaitsCodec(group)
+      return (
+        taken.length === 0 ||
+        taken.includes(true) ||
+        (format !== '' && format === server?.format) ||
+        awaitsCodec(group)
+      )
     }
   })
 }

@@ -1,10 +1,12 @@
-// Format 1 of the files in which values outlive their process. The first line says in plain text what the file is. Behind it come records, in sealed parts:
-// without the cluster's secret nobody reads or changes them, and without a secret a file that was damaged or cut off is noticed all the same.
+// Format 1 of the files in which values outlive their process. The first line says in plain text what the file is.
+// Behind it come records, in sealed parts: without the cluster's secret nobody reads or changes them, and without a
+// secret a file that was damaged or cut off is noticed all the same.
 //
 //   groupcache values, format 1, secret <public id, or "none">, <salt>\n
-//   parts: 4 bytes, big-endian: length of what follows; highest bit: it is the last part. Then AES-256-GCM of it, with its tag of 16 bytes.
-//          Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the number of the part. Also sealed: whether it is the last.
-//   in the parts together: records, each with its length in 4 bytes, as MessagePack
+//   parts: 4 bytes, big-endian: length of what follows; highest bit: it is the last part. Then AES-256-GCM of it, with
+//   its tag of 16 bytes. Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the
+//   number of the part. Also sealed: whether it is the last. in the parts together: records, each with its length in 4
+//   bytes, as MessagePack
 
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
@@ -22,7 +24,10 @@ export interface FolderKey {
 export interface Storage {
   /** The names at the top level of the folder. */
   list (): Promise<string[]>
-  /** The next piece may overwrite the previous one: new buffers for a gigabyte would keep the garbage collector busy while gets wait. */
+  /**
+   * The next piece may overwrite the previous one: new buffers for a gigabyte would keep the garbage collector busy
+   * while gets wait.
+   */
   read (path: string): AsyncIterable<Uint8Array>
   append (path: string, bytes: Uint8Array): Promise<void>
   /** Creates a top-level file that stands for this process, and survives a loss of power. */
@@ -42,7 +47,10 @@ class UnusableFileError extends Error {
 const FIRST_LINE = /^groupcache values, format (\d+), secret (\S+), ([0-9a-f]+)$/
 const MAX_FIRST_LINE = 200
 const FORMAT = 1
-/** The key without a secret. A file that anybody may read is sealed all the same, so that a reader notices if it was cut off. */
+/**
+ * The key without a secret. A file that anybody may read is sealed all the same, so that a reader notices if it was cut
+ * off.
+ */
 const NO_SECRET: FolderKey = { id: 'none', material: new Uint8Array() }
 const CIPHER = 'aes-256-gcm'
 const TAG_BYTES = 16
@@ -51,7 +59,10 @@ const PART_BYTES = 256 * 1024
 const LAST = 2 ** 31
 /** The extra megabyte is enough for a value's key, tags and other fields. */
 const MAX_RECORD_BYTES = MAX_VALUE_BYTES + 1024 * 1024
-/** Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised yet. */
+/**
+ * Records that are taken in at a time. Gets wait meanwhile: a millisecond or two, in code that V8 has not optimised
+ * yet.
+ */
 const RECORDS_AT_ONCE = 32
 let made: Packr | undefined
 /** Makes the encoder at its first use: most processes have no folder. */
@@ -82,7 +93,9 @@ class Seal {
 
   open (sealed: Uint8Array, isLast: boolean): Uint8Array {
     const end = sealed.length - TAG_BYTES
-    const decipher = createDecipheriv(CIPHER, this.#key, this.#next()).setAAD(Uint8Array.of(Number(isLast))).setAuthTag(sealed.subarray(end))
+    const decipher = createDecipheriv(CIPHER, this.#key, this.#next())
+      .setAAD(Uint8Array.of(Number(isLast)))
+      .setAuthTag(sealed.subarray(end))
     const part = decipher.update(sealed.subarray(0, end))
     try {
       decipher.final()
@@ -137,25 +150,40 @@ export class SealedWriter {
     this.#head = undefined
     let from = 0
     for (; all.length - from > PART_BYTES; from += PART_BYTES) {
-      await this.#storage.append(this.#path, Buffer.concat([...pieces.splice(0), this.#seal.seal(all.subarray(from, from + PART_BYTES), false)]))
+      await this.#storage.append(
+        this.#path,
+        Buffer.concat([...pieces.splice(0), this.#seal.seal(all.subarray(from, from + PART_BYTES), false)])
+      )
     }
     await this.#storage.append(this.#path, Buffer.concat([...pieces, this.#seal.seal(all.subarray(from), isLast)]))
   }
 }
 
-/** Reads the records of a file, a few at a time. Their bytes are valid only until the next records are asked for. @throws UnusableFileError */
-export async function * readSealed (storage: Storage, path: string, keys: readonly FolderKey[]): AsyncGenerator<unknown[]> {
+/**
+ * Reads the records of a file, a few at a time. Their bytes are valid only until the next records are asked for.
+ * @throws UnusableFileError
+ */
+export async function * readSealed (
+  storage: Storage,
+  path: string,
+  keys: readonly FolderKey[]
+): AsyncGenerator<unknown[]> {
   const bytes = new Incoming(storage.read(path))
   try {
     const seal = openerOf(await bytes.line(), keys)
     const records = new Records()
-    /** Parts to be released by hand. Left to V8, the parts of a gigabyte would cause some thirty more full collections, while gets wait. */
+    /**
+     * Parts to be released by hand. Left to V8, the parts of a gigabyte would cause some thirty more full collections,
+     * while gets wait.
+     */
     const parts: Uint8Array[] = []
     for (let isLast = false; !isLast;) {
       const head = Buffer.from(await bytes.take(4)).readUInt32BE()
       isLast = head >= LAST
       const length = isLast ? head - LAST : head
-      if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
+      if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) {
+        throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
+      }
       const part = seal.open(await bytes.take(length), isLast)
       const found = records.add(part)
       // a record that began in earlier parts has been copied by now
@@ -172,10 +200,20 @@ export async function * readSealed (storage: Storage, path: string, keys: readon
 
 function openerOf (line: string, keys: readonly FolderKey[]): Seal {
   const [, format, id, salt] = FIRST_LINE.exec(line) ?? []
-  if (format === undefined || salt === undefined) throw new UnusableFileError('it does not begin as a file of groupcache')
-  if (Number(format) !== FORMAT) throw new UnusableFileError(`it has format ${format}, and this version of groupcache reads format ${FORMAT}`)
+  if (format === undefined || salt === undefined) {
+    throw new UnusableFileError('it does not begin as a file of groupcache')
+  }
+  if (Number(format) !== FORMAT) {
+    throw new UnusableFileError(`it has format ${format}, and this version of groupcache reads format ${FORMAT}`)
+  }
   const key = [...keys, ...(keys.length === 0 ? [NO_SECRET] : [])].find(key => key.id === id)
-  if (key === undefined) throw new UnusableFileError(id === NO_SECRET.id ? 'it was written without a secret, and this node has one' : 'it was written with another secret')
+  if (key === undefined) {
+    throw new UnusableFileError(
+      id === NO_SECRET.id
+        ? 'it was written without a secret, and this node has one'
+        : 'it was written with another secret'
+    )
+  }
   return new Seal(key, Buffer.from(salt, 'hex'))
 }
 

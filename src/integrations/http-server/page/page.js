@@ -31,13 +31,20 @@ function showLevel (level, title) {
   say(at('verdict-title'), title)
   if (at('verdict').className === level) return
   at('verdict').className = level
-  at('verdict-sign').replaceChildren(drawn('svg', { viewBox: '0 0 24 24' }, ...SIGNS[level].map(d => drawn('path', { d }))))
-  at('icon').setAttribute('href', `data:image/svg+xml,<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="%23${COLOURS[level]}"/></svg>`)
+  at('verdict-sign').replaceChildren(
+    drawn('svg', { viewBox: '0 0 24 24' }, ...SIGNS[level].map(d => drawn('path', { d })))
+  )
+  at('icon').setAttribute(
+    'href',
+    `data:image/svg+xml,<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="%23${COLOURS[level]}"/></svg>`
+  )
 }
 
 /** @param {HTMLElement[]} reasons */
 function showReasons (reasons) {
-  if (at('reasons').textContent !== reasons.map(({ textContent }) => textContent).join('')) at('reasons').replaceChildren(...reasons)
+  if (at('reasons').textContent !== reasons.map(({ textContent }) => textContent).join('')) {
+    at('reasons').replaceChildren(...reasons)
+  }
 }
 
 /** @param {Look} look */
@@ -94,13 +101,30 @@ function memberRow (member) {
       class: 'member',
       make: () => [
         element('span', { class: `dot ${level}`, role: 'img', 'aria-label': life }),
-        action(name, () => { showMember(state.look?.members.find(each => each.peerId === peerId) ?? member) }, 'plain name'), ...self ? [element('span', { class: 'quiet' }, ' serves this page')] : [],
+        action(
+          name,
+          () => {
+            showMember(state.look?.members.find(each => each.peerId === peerId) ?? member)
+          },
+          'plain name'
+        ),
+        ...(self ? [element('span', { class: 'quiet' }, ' serves this page')] : []),
         ...findings.map(({ level, text }) => element('span', { class: `finding ${level}` }, text)),
         ...isMissing ? [action('It is not coming back …', () => { question(dismiss(name, peerId)) })] : []
       ]
     },
-    { text: `${many(figures?.gets)}\n${curve?.join()}`, label: 'gets/s', class: 'number', make: () => [...curve === undefined || isGone ? [] : [sparkline(curve)], isGone ? '–' : many(figures?.gets)] },
-    { text: isGone ? '–' : percent(share), label: 'keys', class: 'number', make: () => isGone ? ['–'] : [percent(share), bar(share)] },
+    {
+      text: `${many(figures?.gets)}\n${curve?.join()}`,
+      label: 'gets/s',
+      class: 'number',
+      make: () => [...(curve === undefined || isGone ? [] : [sparkline(curve)]), isGone ? '–' : many(figures?.gets)]
+    },
+    {
+      text: isGone ? '–' : percent(share),
+      label: 'keys',
+      class: 'number',
+      make: () => (isGone ? ['–'] : [percent(share), bar(share)])
+    },
     { text: isGone ? '–' : size(figures?.cached), label: 'memory', class: 'number' },
     { text: isGone ? '–' : size(figures?.rss), label: 'process', class: 'number minor' },
     { text: isGone ? '–' : percent(figures?.cpu), label: 'cpu', class: 'number' },
@@ -156,13 +180,28 @@ const memberDialog = /** @type {HTMLDialogElement} */ (at('member'))
 /** @param {MemberLook} member */
 function showMember ({ name, peerId, multiaddrs, weight, figures, page, self }) {
   say(at('member-title'), name)
-  at('member-details').replaceChildren(list([
-    ['addresses', multiaddrs.join('\n') || '–'],
-    ['peer id', peerId],
-    ['its own page', self ? 'this one' : page === null || !isReachable(page) ? 'it has none that can be reached from here' : element('a', { href: page }, page)],
-    ['weight', weight === 0 ? '0: it only asks, and owns no keys' : String(weight)],
-    ...figures === undefined ? [] : /** @type {Array<[string, string]>} */ ([['runs', `groupcache ${figures.version}, ${figures.runtime}`], ['memory', `${size(figures.cached)} of values; all groups together may take ${size(figures.maxBytes)}`], ['answers in', time(figures.took)]])
-  ]))
+  at('member-details').replaceChildren(
+    list([
+      ['addresses', multiaddrs.join('\n') || '–'],
+      ['peer id', peerId],
+      [
+        'its own page',
+        self
+          ? 'this one'
+          : page === null || !isReachable(page)
+            ? 'it has none that can be reached from here'
+            : element('a', { href: page }, page)
+      ],
+      ['weight', weight === 0 ? '0: it only asks, and owns no keys' : String(weight)],
+      ...(figures === undefined
+        ? []
+        : /** @type {Array<[string, string]>} */ ([
+            ['runs', `groupcache ${figures.version}, ${figures.runtime}`],
+            ['memory', `${size(figures.cached)} of values; all groups together may take ${size(figures.maxBytes)}`],
+            ['answers in', time(figures.took)]
+          ]))
+    ])
+  )
   memberDialog.showModal()
 }
 
@@ -323,7 +362,9 @@ function showServed (names) {
 
 /** @param {string} group @param {string} operation @param {Record<string, string>} query */
 async function ask (group, operation, query) {
-  const response = await fetch(`v1/${encodeURIComponent(group)}:${operation}?${new URLSearchParams(query)}`, { headers: headers() })
+  const response = await fetch(`v1/${encodeURIComponent(group)}:${operation}?${new URLSearchParams(query)}`, {
+    headers: headers()
+  })
   const answer = await response.json()
   if (!response.ok) throw new Error(answer.error?.message ?? `the member answered ${response.status}`)
   return answer
@@ -336,12 +377,22 @@ let search = 0
 async function lookUp (group, key, withOthers) {
   const mine = ++search
   try {
-    const [found, others] = await Promise.all([ask(group, 'look', { key }), withOthers ? ask(group, 'keys', { prefix: key }) : { keys: [], hasMore: false }])
+    const [found, others] = await Promise.all([
+      ask(group, 'look', { key }),
+      withOthers ? ask(group, 'keys', { prefix: key }) : { keys: [], hasMore: false }
+    ])
     if (mine !== search) return
     const keys = /** @type {string[]} */ (others.keys).filter(other => other !== key)
-    at('found').replaceChildren(...found.cachedAt.length > 0 || keys.length === 0 ? detailsOf(found) : [], ...keysOf(group, key, keys, others.hasMore))
+    at('found').replaceChildren(
+      ...(found.cachedAt.length > 0 || keys.length === 0 ? detailsOf(found) : []),
+      ...keysOf(group, key, keys, others.hasMore)
+    )
   } catch (err) {
-    if (mine === search) at('found').replaceChildren(element('p', { class: 'finding bad' }, `It cannot be looked up: ${/** @type {Error} */ (err).message}`))
+    if (mine === search) {
+      at('found').replaceChildren(
+        element('p', { class: 'finding bad' }, `It cannot be looked up: ${/** @type {Error} */ (err).message}`)
+      )
+    }
   }
 }
 
@@ -350,22 +401,42 @@ function keysOf (group, prefix, keys, hasMore) {
   if (keys.length === 0) return []
   const count = `${hasMore ? 'The first ' : ''}${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`
   return [
-    element('h3', {}, prefix === '' ? `${count} in memory` : `${count} in memory that begin${keys.length === 1 ? 's' : ''} with “${prefix}”`),
-    element('ul', { class: 'keys' }, ...keys.map((key, i) => {
-      const more = element('span', { class: 'quiet' })
-      if (i < MOST_DETAILS) tellSize(group, key, more)
-      return element('li', {}, keyOf(group, key), more)
-    }))
+    element(
+      'h3',
+      {},
+      prefix === ''
+        ? `${count} in memory`
+        : `${count} in memory that begin${keys.length === 1 ? 's' : ''} with “${prefix}”`
+    ),
+    element(
+      'ul',
+      { class: 'keys' },
+      ...keys.map((key, i) => {
+        const more = element('span', { class: 'quiet' })
+        if (i < MOST_DETAILS) tellSize(group, key, more)
+        return element('li', {}, keyOf(group, key), more)
+      })
+    )
   ]
 }
 
 /** Keys of a list whose size and time are told: each is a question to all members. */
 const MOST_DETAILS = 25
 
-/** Says the size of a value, and for how long it is fresh. @param {string} group @param {string} key @param {HTMLElement} target */
+/**
+ * Says the size of a value, and for how long it is fresh.
+ * @param {string} group
+ * @param {string} key
+ * @param {HTMLElement} target
+ */
 async function tellSize (group, key, target) {
   const found = /** @type {Found | undefined} */ (await ask(group, 'look', { key }).catch(() => undefined))
-  if (found?.held) say(target, `${size(found.held.bytes)}, ${found.held.where === 'stale' ? 'old' : found.held.ttl === null ? 'no end' : `${time(found.held.ttl)} left`}`)
+  if (found?.held) {
+    say(
+      target,
+      `${size(found.held.bytes)}, ${found.held.where === 'stale' ? 'old' : found.held.ttl === null ? 'no end' : `${time(found.held.ttl)} left`}`
+    )
+  }
 }
 
 /** @typedef {{ displayName: string }} Named */
@@ -377,8 +448,10 @@ async function tellSize (group, key, target) {
  * @property {Named | null} successor
  * @property {Array<Named & { where: 'main' | 'stale' | 'hot' | 'second' }>} cachedAt
  * @property {Named[]} unknown
- * @property {{ where: 'main' | 'stale' | 'hot', bytes: number, age: number, ttl: number | null, tags: string[] } | null} held
- * @property {{ contentType: string | null, text: string | null, isWhole: boolean } | null} [value] where values may be shown
+ * @property {{ where: 'main' | 'stale' | 'hot', bytes: number, age: number, ttl: number | null, tags: string[] } |
+ * null} held
+ * @property {{ contentType: string | null, text: string | null, isWhole: boolean } | null} [value] where values may be
+ * shown
  */
 
 /** @param {Found} found */
@@ -388,21 +461,68 @@ function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, val
   /** @param {Named[]} members */
   const names = members => members.map(({ displayName }) => displayName).join(', ')
   const copies = cachedAt.filter(({ where }) => where === 'hot')
-  entries.push(['owner', successor === null ? owner.displayName : `${owner.displayName}, and then ${successor.displayName}`], ['copies', copies.length === 0 ? 'none' : names(copies)])
+  entries.push(
+    ['owner', successor === null ? owner.displayName : `${owner.displayName}, and then ${successor.displayName}`],
+    ['copies', copies.length === 0 ? 'none' : names(copies)]
+  )
   const seconds = cachedAt.filter(({ where }) => where === 'second')
   if (seconds.length > 0) entries.push(['if the owner dies', names(seconds)])
   if (unknown.length > 0) entries.push(['no answer', names(unknown)])
   if (held !== null) {
     entries.push(['size', size(held.bytes)])
     if (held.where !== 'hot') entries.push(['age', time(held.age)])
-    entries.push(['fresh for', held.where === 'stale' ? 'no longer: it is renewed when it is asked for' : held.ttl === null ? 'as long as there is room' : time(held.ttl)])
-    for (const tag of held.tags) entries.push(['tag', element('span', {}, `${tag} `, action('Remove all with it …', () => { question(removeTag(group, tag)) }), ' ', action('Expire them …', () => { question(expireTag(group, tag)) }))])
+    entries.push([
+      'fresh for',
+      held.where === 'stale'
+        ? 'no longer: it is renewed when it is asked for'
+        : held.ttl === null
+          ? 'as long as there is room'
+          : time(held.ttl)
+    ])
+    for (const tag of held.tags) {
+      entries.push([
+        'tag',
+        element(
+          'span',
+          {},
+          `${tag} `,
+          action('Remove all with it …', () => {
+            question(removeTag(group, tag))
+          }),
+          ' ',
+          action('Expire them …', () => {
+            question(expireTag(group, tag))
+          })
+        )
+      ])
+    }
   }
-  if (value?.text === null) entries.push(['value', value.contentType === null ? 'no text' : `no text, but ${value.contentType}`])
-  else if (value?.text !== undefined) entries.push(['value', element('pre', { tabindex: 0 }, `${value.text}${value.isWhole ? '' : ' …'}`)])
+  if (value?.text === null) {
+    entries.push(['value', value.contentType === null ? 'no text' : `no text, but ${value.contentType}`])
+  } else if (value?.text !== undefined) {
+    entries.push(['value', element('pre', { tabindex: 0 }, `${value.text}${value.isWhole ? '' : ' …'}`)])
+  }
   const title = element('h3', {}, key === '' ? '(the empty key)' : key)
-  if (cachedAt.length === 0) return [title, element('p', { class: 'quiet' }, 'It is in nobody\'s memory.'), list(entries)]
-  return [title, list(entries), element('div', { class: 'buttons' }, ...[expire(group, key), remove(group, key)].map(change => action(`${change.verb} …`, () => { question(change) }, '')))]
+  if (cachedAt.length === 0) {
+    return [title, element('p', { class: 'quiet' }, "It is in nobody's memory."), list(entries)]
+  }
+  return [
+    title,
+    list(entries),
+    element(
+      'div',
+      { class: 'buttons' },
+      ...[expire(group, key), remove(group, key)].map(change =>
+        action(
+          `${change.verb} …`,
+          () => {
+            question(change)
+          },
+          ''
+        )
+      )
+    )
+  ]
 }
 
 at('look-form').addEventListener('submit', event => {
@@ -412,7 +532,10 @@ at('look-form').addEventListener('submit', event => {
 
 // ---- changes, after a question ----
 
-/** @typedef {{ title: string, verb: string, text: string, path: string, request: RequestInit | (() => RequestInit), asksTag?: boolean, then?: () => unknown }} Change */
+/**
+ * @typedef {{ title: string, verb: string, text: string, path: string, request: RequestInit | (() => RequestInit),
+ * asksTag?: boolean, then?: () => unknown }} Change
+ */
 
 /** @param {string} group @param {string} operation */
 const pathOf = (group, operation) => `v1/${encodeURIComponent(group)}:${operation}`
@@ -426,7 +549,8 @@ const remove = (group, key) => ({
   request: { method: 'DELETE' },
   then: () => lookUp(group, key, false)
 })
-const OLD_FROM_THEN = 'old from then on. Where the group serves old values while it loads new ones, the next get has the old one at once; elsewhere it waits for a new one.'
+const OLD_FROM_THEN =
+  'old from then on. Where the group serves old values while it loads new ones, the next get has the old one at once; elsewhere it waits for a new one.'
 /** @param {string} group @param {string} key @returns {Change} */
 const expire = (group, key) => ({
   title: `Expire ${key} of ${group}?`,
@@ -540,7 +664,10 @@ async function showDay () {
 function showSpan (isDay) {
   clearInterval(dayTimer)
   dayTimer = undefined
-  for (const [id, isShown] of /** @type {const} */ ([['show-day', isDay], ['show-minutes', !isDay]])) at(id).setAttribute('aria-pressed', String(isShown))
+  for (const [id, isShown] of /** @type {const} */ ([
+    ['show-day', isDay],
+    ['show-minutes', !isDay]
+  ])) { at(id).setAttribute('aria-pressed', String(isShown)) }
   say(at('span-error'), '')
   say(at('marks-title'), isDay ? 'What happened in the last day' : 'What happened in the last ten minutes')
   const show = () => { showDay().catch(err => { say(at('span-error'), `It cannot be shown: ${err.message}`) }) }
@@ -562,7 +689,13 @@ at('show-minutes').addEventListener('click', () => { showSpan(false) })
 function showMarks (marks) {
   const lines = marks.slice(0, 12).map(mark => {
     const { sign, colour, said } = MARKS[mark.kind]
-    return element('li', {}, element('span', { class: `sign ${colour}`, 'aria-hidden': 'true' }, sign), element('time', {}, clock(mark.at)), ` ${said(mark)}`)
+    return element(
+      'li',
+      {},
+      element('span', { class: `sign ${colour}`, 'aria-hidden': 'true' }, sign),
+      element('time', {}, clock(mark.at)),
+      ` ${said(mark)}`
+    )
   })
   if (lines.length === 0) lines.push(element('li', {}, 'Nobody came or went, and no tag or group was removed.'))
   if (at('marks').textContent !== lines.map(line => line.textContent).join('')) at('marks').replaceChildren(...lines)
@@ -570,7 +703,11 @@ function showMarks (marks) {
 
 // ---- the connection ----
 
-/** Replaces letters that a header cannot hold, so that the member refuses the token: `fetch` would throw, and the page would never ask for another. @returns {Record<string, string>} */
+/**
+ * Replaces letters that a header cannot hold, so that the member refuses the token: `fetch` would throw, and the page
+ * would never ask for another.
+ * @returns {Record<string, string>}
+ */
 const headers = () => state.token === '' ? {} : { authorization: `Bearer ${state.token.replace(/[^ -\xff]/g, '?')}` }
 
 /** @param {string} token */
@@ -599,11 +736,24 @@ function showAge () {
   if (silentFor <= OLD_AFTER || state.look === undefined) return
   const { name, cluster, members, whole } = state.look
   at('main').classList.add('old')
-  const pages = members.flatMap(({ self, name, page }) => self || page === null || !isReachable(page) ? [] : element('a', { href: page }, name))
+  const pages = members.flatMap(({ self, name, page }) =>
+    self || page === null || !isReachable(page) ? [] : element('a', { href: page }, name)
+  )
   showLevel('old', `No news since ${clock(whole.at)}`)
-  showReasons([element('li', {},
-    element('strong', {}, `${name}, which serves this page, does not answer: what is below is how it was then.`),
-    element('span', {}, ...pages.length === 0 ? ['Open the page of another member.'] : ['Open the page of another member: ', ...pages.flatMap((page, i) => i === 0 ? [page] : [', ', page])]))])
+  showReasons([
+    element(
+      'li',
+      {},
+      element('strong', {}, `${name}, which serves this page, does not answer: what is below is how it was then.`),
+      element(
+        'span',
+        {},
+        ...(pages.length === 0
+          ? ['Open the page of another member.']
+          : ['Open the page of another member: ', ...pages.flatMap((page, i) => (i === 0 ? [page] : [', ', page]))])
+      )
+    )
+  ])
   say(at('story'), '')
   connection('not connected', true)
   document.title = `? ${cluster} – groupcache`
@@ -625,7 +775,10 @@ function receive (event, data) {
   showVerdict(data)
   showMembers(data.members)
   showServed(data.served)
-  showGroups(data.whole.groups, data.whole.groups.filter((/** @type {GroupLook} */ { findings }) => findings.length > 0).length)
+  showGroups(
+    data.whole.groups,
+    data.whole.groups.filter((/** @type {GroupLook} */ { findings }) => findings.length > 0).length
+  )
   showKeys(data)
   if (day === undefined) showMarks(data.whole.marks)
 }

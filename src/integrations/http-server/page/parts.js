@@ -1,4 +1,5 @@
-// What the page is made of: elements, tables that change each second, and numbers for people. Text stays text: nothing here makes HTML.
+// What the page is made of: elements, tables that change each second, and numbers for people. Text stays text: nothing
+// here makes HTML.
 
 /** @param {string} id */
 export const at = id => /** @type {HTMLElement} */ (document.getElementById(id))
@@ -23,7 +24,11 @@ export function drawn (name, attributes, ...children) {
   return made
 }
 
-/** Changes the text of an element only if it is another one: a screen reader would read it again. @param {Element} target @param {string} text */
+/**
+ * Changes the text of an element only if it is another one: a screen reader would read it again.
+ * @param {Element} target
+ * @param {string} text
+ */
 export function say (target, text) {
   if (target.textContent !== text) target.textContent = text
 }
@@ -51,7 +56,9 @@ function showRows (body, items, rowOf) {
   const before = new Map([...body.children].map(row => [row.getAttribute('data-id') ?? '', row]))
   const rows = items.map(item => {
     const { id, class: name = '', cells } = rowOf(item)
-    const row = before.get(id) ?? element('tr', { role: 'row', 'data-id': id }, ...cells.map(() => element('td', { role: 'cell' })))
+    const row =
+      before.get(id) ??
+      element('tr', { role: 'row', 'data-id': id }, ...cells.map(() => element('td', { role: 'cell' })))
     before.delete(id)
     if (row.className !== name) row.className = name
     for (const [i, { text, label = '', class: kind = '', make }] of cells.entries()) {
@@ -74,7 +81,8 @@ function showRows (body, items, rowOf) {
  * @typedef {object} Column
  * @property {string} name
  * @property {string} [class]
- * @property {(item: T) => number | string} [of] by what the table is sorted when somebody presses its head: numbers from the top, texts from A on
+ * @property {(item: T) => number | string} [of] by what the table is sorted when somebody presses its head: numbers
+ * from the top, texts from A on
  */
 
 /** A table whose columns sort: `members-table` has its rows in `members`. @template T */
@@ -95,7 +103,10 @@ export class Table {
     this.body = element('tbody', { role: 'rowgroup', id: target.id.replace('-table', '') })
     target.classList.add('stacked')
     target.setAttribute('role', 'table')
-    target.replaceChildren(element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' }, ...this.heads)), this.body)
+    target.replaceChildren(
+      element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' }, ...this.heads)),
+      this.body
+    )
   }
 
   /** @param {Column<T>} column */
@@ -105,12 +116,20 @@ export class Table {
       head.append(name)
       return head
     }
-    const button = element('button', { type: 'button', class: 'plain', title: 'sort by this; press again for the order as it was' }, name)
+    const button = element(
+      'button',
+      { type: 'button', class: 'plain', title: 'sort by this; press again for the order as it was' },
+      name
+    )
     button.addEventListener('click', () => {
       this.sort = this.sort === name ? '' : name
       for (const [i, each] of this.heads.entries()) {
-        if (this.sort === this.columns[i]?.name) each.setAttribute('aria-sort', this.columns[i]?.class?.includes('number') === true ? 'descending' : 'ascending')
-        else each.removeAttribute('aria-sort')
+        if (this.sort === this.columns[i]?.name) {
+          each.setAttribute(
+            'aria-sort',
+            this.columns[i]?.class?.includes('number') === true ? 'descending' : 'ascending'
+          )
+        } else each.removeAttribute('aria-sort')
       }
       this.show(this.items)
     })
@@ -118,17 +137,23 @@ export class Table {
     return head
   }
 
-  /** @param {readonly T[]} items in the order that they have unless somebody sorts them @param {number} [most] of them that are shown */
+  /**
+   * @param {readonly T[]} items in the order that they have unless somebody sorts them
+   * @param {number} [most] of them that are shown
+   */
   show (items, most = this.most) {
     this.items = items
     this.most = most
     const of = this.columns.find(({ name }) => name === this.sort)?.of
-    const sorted = of === undefined
-      ? items
-      : items.toSorted((a, b) => {
-        const [one, other] = [of(a), of(b)]
-        return typeof one === 'number' && typeof other === 'number' ? other - one : String(one).localeCompare(String(other), 'en', { numeric: true })
-      })
+    const sorted =
+      of === undefined
+        ? items
+        : items.toSorted((a, b) => {
+          const [one, other] = [of(a), of(b)]
+          return typeof one === 'number' && typeof other === 'number'
+            ? other - one
+            : String(one).localeCompare(String(other), 'en', { numeric: true })
+        })
     showRows(this.body, sorted.slice(0, most), this.rowOf)
   }
 }
@@ -137,7 +162,11 @@ export class Table {
 const END = 14
 const LONG = 24
 
-/** A text in one line, which is cut in the middle where there is no room for it. @param {string} text @returns {Array<Node | string>} */
+/**
+ * A text in one line, which is cut in the middle where there is no room for it.
+ * @param {string} text
+ * @returns {Array<Node | string>}
+ */
 export function inOneLine (text) {
   if (text.length <= LONG) return [text]
   const letters = [...text]
