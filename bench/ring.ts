@@ -1,4 +1,4 @@
-// Which way of placing keys is even, moves little, and is quick? Key families and sizes as docs/decisions.md compares them.
+// Which way of placing keys is even, moves little, and is quick? Key families and sizes as docs/internals/decisions.md compares them.
 //
 //   npm run build && node --import tsx bench/ring.ts [--seed 12345] [--keys 1000000]
 

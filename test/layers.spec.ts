@@ -1,4 +1,4 @@
-// The architecture: imports point down only, and a name stands for one thing. See docs/architecture.md.
+// The architecture: imports point down only, and a name stands for one thing. See docs/internals/architecture.md.
 
 import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'

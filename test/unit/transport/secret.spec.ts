@@ -58,7 +58,7 @@ describe('stretching', () => {
     [Uint8Array.from({ length: 32 }, (_, i) => i), 'default', 'd862a04e36d1bbf4', '574c6b605aff98aa320adaa45d786d4a01611a95e6151468ec6b0125afb03a5c']
   ]
   for (const [secret, cluster, id, prologue] of vectors) {
-    it(`is what docs/protocol.md says: ${id}`, async () => {
+    it(`is what docs/internals/protocol.md says: ${id}`, async () => {
       const key = await stretch(secret, cluster)
       expect(key.id).to.equal(id)
       expect(Buffer.from(key.prologue).toString('hex')).to.equal(prologue)

@@ -1,4 +1,4 @@
-// Placement is part of the protocol: what docs/protocol.md says, in numbers. Whoever computes these may join.
+// Placement is part of the protocol: what docs/internals/protocol.md says, in numbers. Whoever computes these may join.
 
 import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
