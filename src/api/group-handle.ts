@@ -374,8 +374,8 @@ export class GroupHandle<V> implements Group<V> {
    */
   get lapses (): number {
     const { peers, clock } = this.#init
-    if (peers.isOpen && clock.now() >= peers.standing.until) void peers.regain()
-    return peers.standing.lapses
+    if (peers.isOpen && !peers.fence.isOpen(clock.now())) void peers.fence.resync()
+    return peers.fence.lapses
   }
 
   peek (key: string): V | undefined {

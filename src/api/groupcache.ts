@@ -725,7 +725,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#figures.stop()
     const { core: { coherence }, view } = this.#cluster
     // a process that was frozen may have missed removals, so it must not write its values to the folder
-    const isKept = this.#isLeaving && systemClock.now() < coherence.standing.until
+    const isKept = this.#isLeaving && coherence.fence.isOpen(systemClock.now())
     const others = view.others()
     const suspects = others.filter(id => view.get(id)?.state === 'suspect')
     await this.#cluster.stop()

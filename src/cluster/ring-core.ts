@@ -276,7 +276,7 @@ export class RingCore {
    */
   async updateLease (): Promise<void> {
     const { self, groups, clock } = this.#init
-    const { standing } = this.coherence
+    const { fence } = this.coherence
     // the application may create more groups in this tick
     await Promise.resolve()
     const membership = this.#init.membership()
@@ -284,10 +284,10 @@ export class RingCore {
       [...groups].every(([name, { settings }]) => settings.hot === false && this.view.owner('', name) !== self.id)
     const lease = keepsNothing ? 'none' : 'held'
     if (!this.view.isOpen || membership.take === undefined || membership.self.lease === lease) return
-    standing.leasedFrom = Infinity
+    fence.leasedFrom = Infinity
     if (keepsNothing) for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
     await membership.take({ ...membership.self, lease })
-    if (membership.self.lease === 'held') standing.leasedFrom = clock.now() + LEASE
+    if (membership.self.lease === 'held') fence.leasedFrom = clock.now() + LEASE
   }
 
   close (): void {
@@ -437,7 +437,7 @@ export async function sayGoodbye ({
   core: RingCore
   clock: Clock
 }): Promise<void> {
-  core.coherence.standing.leasedFrom = Infinity
+  core.coherence.fence.leasedFrom = Infinity
   await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }
 
@@ -446,7 +446,7 @@ export async function sayGoodbye ({
 class RingPeers implements Peers {
   readonly self: string
   readonly network: Network
-  readonly standing: Peers['standing']
+  readonly fence: Peers['fence']
   readonly #core: RingCore
   readonly #view: View
   readonly #group: string
@@ -457,7 +457,7 @@ class RingPeers implements Peers {
     this.#group = group
     this.self = core.view.self
     this.network = core.network
-    this.standing = core.coherence.standing
+    this.fence = core.coherence.fence
   }
 
   get isOpen (): boolean {
@@ -514,10 +514,6 @@ class RingPeers implements Peers {
   after (key: string, member: string): string | undefined {
     const order = this.#view.owners(key, MAX_ASKED + 1, this.#group)
     return order[order.indexOf(member) + 1]
-  }
-
-  regain (): Promise<void> {
-    return this.#core.coherence.standing.regain()
   }
 
   lacksGroup (member: string): void {

@@ -12,7 +12,7 @@ import { CatchUp, Reunion } from './catch-up.js'
 import { Coordinator } from './coordinator.js'
 import { RecentRemovals, RemovalLog } from './removal-memory.js'
 import { Remover } from './remover.js'
-import { Standing } from './read-fence.js'
+import { ReadFence } from './read-fence.js'
 import { TakeOverCheck } from '../transfer/take-over-check.js'
 import { CATCH_UP } from '../rpc/wire/messages.js'
 import type { Logger } from '@libp2p/interface'
@@ -51,7 +51,7 @@ export interface CoherenceInit
 }
 
 export class Coherence {
-  readonly standing: Standing
+  readonly fence: ReadFence
   readonly takeOverCheck: TakeOverCheck
   readonly removals: RemovalLog
   readonly coordinator: Coordinator
@@ -82,7 +82,7 @@ export class Coherence {
     this.#init = init
     const { groups, clock } = init
     this.removals = new RemovalLog(clock, () =>
-      clock.now() < this.standing.until && clock.now() >= this.#wokenAt + REMOVALS_KEPT_FOR)
+      this.fence.isOpen(clock.now()) && clock.now() >= this.#wokenAt + REMOVALS_KEPT_FOR)
     this.#announcer = new Announcer(init)
     this.takeOverCheck = new TakeOverCheck({ ...init, recent: this.#recent })
     this.coordinator = new Coordinator({
@@ -101,7 +101,7 @@ export class Coherence {
       learn: (missed, from) => { this.coordinator.learn(missed, from) }
     })
     this.#reunion = new Reunion({ ...init, catchUp: this.catchUp, isRunning })
-    this.standing = new Standing({
+    this.fence = new ReadFence({
       clock,
       onLapse: () => { for (const group of groups.values()) group.detachAll() },
       catchUp: elapsed => {
@@ -116,14 +116,14 @@ export class Coherence {
     this.#isRunning = true
     this.#stoppedWith = undefined
     this.catchUp.start()
-    this.standing.start()
+    this.fence.start()
   }
 
   stop (): void {
     this.#isRunning = false
     this.#stoppedWith = new NotStartedError('the node was stopped while a removal was under way')
     for (const reject of this.#underWay) reject(this.#stoppedWith)
-    this.standing.stop()
+    this.fence.stop()
     this.#lost.clear()
     this.takeOverCheck.clear()
   }
@@ -167,8 +167,8 @@ export class Coherence {
     const { drops } = this.catchUp
     const { group, key, tags } = replacement
     const since = this.#init.clock.now()
-    const wasFrozen = since >= this.standing.until
-    return this.#inGoodStanding(async () => wasFrozen &&
+    const wasFrozen = !this.fence.isOpen(since)
+    return this.#whenOpen(async () => wasFrozen &&
       (drops !== this.catchUp.drops || this.#recent.mayHave(group, key, tags, since))
       ? this.coordinator.remove(ticket, { kind: 'keys', group, keys: [key] }, hop)
       : store())
@@ -233,7 +233,7 @@ export class Coherence {
     const { clock } = this.#init
     const end = clock.now() + LEASE
     while (this.#isRunning) {
-      if (clock.now() >= this.standing.until) await this.standing.regain()
+      if (!this.fence.isOpen(clock.now())) await this.fence.resync()
       await this.toldAll()
       if (this.isToldAll || clock.now() >= end) break
       // another member has come meanwhile, or a question has failed, perhaps without a turn of the event loop
@@ -265,10 +265,10 @@ export class Coherence {
     this.#init.network.peer(id).reached()
     // a member without a lease has completed no removal without an owner, and may be frozen again already
     if (this.#init.lacksLease?.(id) === true) return
-    if (!this.#init.onlyAsks(id)) void this.standing.suspendFor(() => this.#reunion.with(id))
+    if (!this.#init.onlyAsks(id)) void this.fence.suspendFor(() => this.#reunion.with(id))
     else if (!this.catchUp.isUpToDateWith(id)) {
       const { clock } = this.#init
-      void this.standing.suspendFor(() => within(clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
+      void this.fence.suspendFor(() => within(clock, ASKER_PATIENCE, this.#reunion.with(id, true), () => {}))
     }
   }
 
@@ -279,15 +279,15 @@ export class Coherence {
    * knows what it missed.
    */
   onGivenUp (): void {
-    if (this.#isRunning) void this.standing.suspendFor(() => this.#reunion.afterGivenUp())
+    if (this.#isRunning) void this.fence.suspendFor(() => this.#reunion.afterGivenUp())
   }
 
   /**
    * Catches up before `work` if needed: 1. this process was frozen, and the others gave it up; 2. it would use its old
    * ring to remove keys that others own now.
    */
-  async #inGoodStanding<T> (work: () => Promise<T>): Promise<T> {
-    if (this.#init.clock.now() >= this.standing.until) await this.standing.regain()
+  async #whenOpen<T> (work: () => Promise<T>): Promise<T> {
+    if (!this.fence.isOpen(this.#init.clock.now())) await this.fence.resync()
     return work()
   }
 
@@ -311,7 +311,7 @@ export class Coherence {
     this.#underWay.add(ended.reject)
     if (this.#stoppedWith !== undefined) ended.reject(this.#stoppedWith)
     try {
-      const done = this.#inGoodStanding(() => work(() => isOver || !this.#isRunning))
+      const done = this.#whenOpen(() => work(() => isOver || !this.#isRunning))
       await untilAborted(signal, Promise.race([done, ended.promise]))
     } catch (err) {
       // even if the removal fails, this node forgets its own copies

@@ -4,7 +4,7 @@
 import { LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Clock, Timer } from '../util/clock.js'
 
-export interface StandingInit {
+export interface ReadFenceInit {
   clock: Clock
   /**
    * Asks the others what this process missed in the last `elapsed` milliseconds. Never rejects: it has to deal with
@@ -17,9 +17,7 @@ export interface StandingInit {
   onLapse: () => void
 }
 
-export class Standing {
-  /** This process may answer from memory until this {@link Clock.now}. Each get compares this one number. */
-  until = -Infinity
+export class ReadFence {
   /**
    * From this {@link Clock.now} on, removals wait for this process. Before that, it must neither serve values that
    * other members own, nor let a get join an earlier request for one.
@@ -27,52 +25,59 @@ export class Standing {
   leasedFrom = -Infinity
   /** How often this process had to ask what it missed. */
   lapses = 0
-  readonly #init: StandingInit
+  readonly #init: ReadFenceInit
+  /** The fence is open until this {@link Clock.now}. A timer keeps moving it, unless the process is frozen. */
+  #until = -Infinity
   #timer: Timer | undefined
-  #regaining: Promise<void> | undefined
+  #resyncing: Promise<void> | undefined
   /** How many catch-ups must finish before this process may answer from memory again. */
   #pending = 0
   #isRunning = false
 
-  constructor (init: StandingInit) {
+  constructor (init: ReadFenceInit) {
     this.#init = init
   }
 
   start (): void {
     this.#isRunning = true
     this.leasedFrom = -Infinity
-    this.until = this.#init.clock.now() + MAX_STANDSTILL
+    this.#until = this.#init.clock.now() + MAX_STANDSTILL
     this.#tick()
   }
 
   stop (): void {
     this.#isRunning = false
-    this.until = -Infinity
+    this.#until = -Infinity
     if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
   }
 
-  /** Resolves when this process may answer from memory again. */
-  regain (): Promise<void> {
-    if (this.#regaining !== undefined) return this.#regaining
-    const elapsed = this.#init.clock.now() - (this.until - MAX_STANDSTILL)
+  /** Whether this process may answer from memory at `now`, a {@link Clock.now}. If not, call {@link resync}. */
+  isOpen (now: number): boolean {
+    return now < this.#until
+  }
+
+  /** Catches up on missed removals, unless that is in progress already. Resolves when the fence is open again. */
+  resync (): Promise<void> {
+    if (this.#resyncing !== undefined) return this.#resyncing
+    const elapsed = this.#init.clock.now() - (this.#until - MAX_STANDSTILL)
     return this.#suspendFor(() => this.#init.catchUp(elapsed))
   }
 
   /** Stops answering from memory until `work` is done. `work` must not reject. */
   suspendFor (work: () => Promise<void>): Promise<void> {
     // this process was frozen, and nothing has noticed that yet
-    if (this.#regaining === undefined && this.#init.clock.now() >= this.until) void this.regain()
+    if (this.#resyncing === undefined && !this.isOpen(this.#init.clock.now())) void this.resync()
     return this.#suspendFor(work)
   }
 
   #suspendFor (work: () => Promise<void>): Promise<void> {
-    this.until = -Infinity
+    this.#until = -Infinity
     this.lapses++
     this.#init.onLapse()
     this.#pending++
-    const regaining = Promise.all([this.#regaining, this.#finish(work)]).then(() => {})
-    this.#regaining = regaining
-    return regaining
+    const resyncing = Promise.all([this.#resyncing, this.#finish(work)]).then(() => {})
+    this.#resyncing = resyncing
+    return resyncing
   }
 
   async #finish (work: () => Promise<void>): Promise<void> {
@@ -86,15 +91,15 @@ export class Standing {
       await this.#init.catchUp(elapsed)
     }
     if (--this.#pending > 0) return
-    this.#regaining = undefined
-    if (this.#isRunning) this.until = clock.now() + MAX_STANDSTILL
+    this.#resyncing = undefined
+    if (this.#isRunning) this.#until = clock.now() + MAX_STANDSTILL
   }
 
   readonly #tick = (): void => {
     const { clock } = this.#init
     const now = clock.now()
-    if (now < this.until) this.until = now + MAX_STANDSTILL
-    else void this.regain()
+    if (this.isOpen(now)) this.#until = now + MAX_STANDSTILL
+    else void this.resync()
     this.#timer = clock.setTimeout(this.#tick, MAX_STANDSTILL / 4)
   }
 }

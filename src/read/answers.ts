@@ -41,8 +41,8 @@ export class Answers<V> {
   answer (key: string, ask: Ask, caller: Abortable, asker?: string): ServedValue {
     const { peers, clock } = this.#init
     const now = clock.now()
-    if (now >= peers.standing.until) {
-      return peers.regain().then(() => toKeep(this.#answer(key, ask, caller, clock.now(), asker)))
+    if (!peers.fence.isOpen(now)) {
+      return peers.fence.resync().then(() => toKeep(this.#answer(key, ask, caller, clock.now(), asker)))
     }
     return this.#answer(key, ask, caller, now, asker)
   }

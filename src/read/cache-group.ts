@@ -221,7 +221,7 @@ export class CacheGroup<V> implements Forgetful {
     this.#cache = new GroupMemory({
       clock,
       node: memory,
-      standing: peers.standing,
+      fence: peers.fence,
       ...settings,
       onOwned: key => {
         peers.stored(key)
@@ -367,7 +367,7 @@ export class CacheGroup<V> implements Forgetful {
     const usage = this.#usage
     if (--usage.left < 0) usage.look(this.name, key)
     // this process was frozen until a moment ago: flightFor() first asks the others which removals it missed
-    if (now >= this.#peers.standing.until) return undefined
+    if (!this.#peers.fence.isOpen(now)) return undefined
     const owned = this.#cache.ownedOrStale(key, now)
     if (owned !== undefined) {
       counts.mainHits++
@@ -387,9 +387,9 @@ export class CacheGroup<V> implements Forgetful {
     if (this.#gets.waiting >= MAX_WAITING_GETS) {
       throw new OverloadedError(`group ${this.name}: ${this.#gets.waiting} gets wait`)
     }
-    const isFrozen = now >= this.#peers.standing.until
-    // regain() detaches all flights synchronously, because no get may join them now
-    if (isFrozen) void this.#peers.regain()
+    const isFrozen = !this.#peers.fence.isOpen(now)
+    // resync() detaches all flights synchronously, because no get may join them now
+    if (isFrozen) void this.#peers.fence.resync()
     // if no member loads the group, a get waits for no load and cannot close a circle
     const by =
       running.size === 0 || (!this.#loader.isThere && this.#peers.loadedUnder(key) === undefined)
@@ -400,10 +400,10 @@ export class CacheGroup<V> implements Forgetful {
     let flight = this.#gets.get(key)
     if (flight?.strayedAt !== undefined) flight = joinable(this.#gets, key, this.#peers, this.#clock)
     if (flight === undefined) {
-      flight = this.#gets.start(key, isFrozen ? this.#fillWhenRegained : this.#fill)
+      flight = this.#gets.start(key, isFrozen ? this.#fillAfterResync : this.#fill)
       flight.isCounted = counts === this.#counts
       // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
-      if (now < this.#peers.standing.leasedFrom) rightAfter(() => { this.#gets.detach(key) })
+      if (now < this.#peers.fence.leasedFrom) rightAfter(() => { this.#gets.detach(key) })
       if (this.#usage.waits.countAndSample(now)) flight.timedFrom = now
     } else counts.joined++
     if (wait !== undefined && by !== undefined) {
@@ -417,7 +417,7 @@ export class CacheGroup<V> implements Forgetful {
    * Whether a batch may ask for keys together now. A loader may not, for example: its gets must be checked for circles.
    */
   mayAskMany (now: number): boolean {
-    return now < this.#peers.standing.until && asking() === undefined && !RPC.start.hasSubscribers
+    return this.#peers.fence.isOpen(now) && asking() === undefined && !RPC.start.hasSubscribers
   }
 
   /**
@@ -603,7 +603,7 @@ export class CacheGroup<V> implements Forgetful {
 
   peek (key: string): V | undefined {
     const now = this.#clock.now()
-    if (now >= this.#peers.standing.until) return undefined
+    if (!this.#peers.fence.isOpen(now)) return undefined
     const entry =
       this.#cache.ownedOrStale(key, now) ??
       this.#cache.copy(key, now) ??
@@ -619,7 +619,7 @@ export class CacheGroup<V> implements Forgetful {
       this.#peers,
       this.name,
       key,
-      now >= this.#peers.standing.until ? undefined : this.#answers.place(key, now),
+      !this.#peers.fence.isOpen(now) ? undefined : this.#answers.place(key, now),
       timeout
     )
   }
@@ -629,8 +629,8 @@ export class CacheGroup<V> implements Forgetful {
     this.#loads.refresh(key)
   }
 
-  readonly #fillWhenRegained = (flight: Flight<Entry<V>>): undefined => {
-    this.#peers.regain().then(() => {
+  readonly #fillAfterResync = (flight: Flight<Entry<V>>): undefined => {
+    this.#peers.fence.resync().then(() => {
       const now = this.#clock.now()
       const entry = this.#cache.owned(flight.key, now) ?? this.#cache.copy(flight.key, now)
       if (entry === undefined) flight.launch(this.#fill)
@@ -700,7 +700,7 @@ export class CacheGroup<V> implements Forgetful {
   #previous (key: string): LoadContext<V>['previous'] {
     const now = this.#clock.now()
     // if this process was frozen until a moment ago, the value may have been removed
-    const found = now < this.#peers.standing.until ? this.#cache.outdated(key, now) : undefined
+    const found = this.#peers.fence.isOpen(now) ? this.#cache.outdated(key, now) : undefined
     if (found === undefined) return undefined
     const entry = found.entry.apart()
     const decode = (): V => this.decode(key, entry)
@@ -789,7 +789,7 @@ export class CacheGroup<V> implements Forgetful {
   /** Describes this member's entry for a key. */
   held (key: string): HeldKey | undefined {
     const now = this.#clock.now()
-    const found = now < this.#peers.standing.until ? this.#cache.find(key, now) : undefined
+    const found = this.#peers.fence.isOpen(now) ? this.#cache.find(key, now) : undefined
     if (found === undefined) return undefined
     const { where, entry } = found
     const { age = 0, ttl = entry.ttl(now) } = this.#cache.ageOfOwned(key, now) ?? {}
@@ -820,7 +820,7 @@ export class CacheGroup<V> implements Forgetful {
   #findOwned (keys: KeyList, missing: number[]): FoundWriter {
     const found = new FoundWriter()
     const now = this.#clock.now()
-    const maySay = now < this.#peers.standing.until
+    const maySay = this.#peers.fence.isOpen(now)
     for (let i = 0; i < keys.length; i++) {
       if (maySay && this.#cache.answer(keys, i, now, found, false)) this.#counts.serverGets++
       else {
@@ -835,7 +835,7 @@ export class CacheGroup<V> implements Forgetful {
   handMany (keys: readonly string[]): FoundValues {
     const found = new FoundWriter()
     const now = this.#clock.now()
-    const maySay = now < this.#peers.standing.until
+    const maySay = this.#peers.fence.isOpen(now)
     for (const [i, key] of keys.entries()) {
       if (!maySay || !this.#cache.answer(keys, i, now, found, true)) {
         found.none(maySay && !this.#cache.has(key) && this.#former.of(key).length === 0)
@@ -848,7 +848,7 @@ export class CacheGroup<V> implements Forgetful {
   heldFor (owner: string, ring: number, most: number): readonly number[] | undefined {
     // while memory is suspended, the list may grow: second copies may pass to this member or another once the others
     // have reported their removals
-    if (ring !== this.#sortedBy || ring !== this.#peers.mark || this.#clock.now() >= this.#peers.standing.until) {
+    if (ring !== this.#sortedBy || ring !== this.#peers.mark || !this.#peers.fence.isOpen(this.#clock.now())) {
       return undefined
     }
     const places = this.#cache.movedTo(owner)
@@ -863,7 +863,7 @@ export class CacheGroup<V> implements Forgetful {
 
   howOld (key: string): Age | undefined {
     const now = this.#clock.now()
-    return now < this.#peers.standing.until ? this.#cache.ageOfOwned(key, now) : undefined
+    return this.#peers.fence.isOpen(now) ? this.#cache.ageOfOwned(key, now) : undefined
   }
 
   /**

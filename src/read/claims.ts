@@ -111,7 +111,7 @@ export class Claims<V> {
     } = this.#init
     const wasOwner = peers.isOwner(key)
     for (;;) {
-      if (clock.now() >= peers.standing.until) await peers.regain()
+      if (!peers.fence.isOpen(clock.now())) await peers.fence.resync()
       if (cache.owned(key, clock.now()) !== undefined) return 0
       const flight = joinable(flights, key, peers, clock)
       if (flight === undefined) break
@@ -303,8 +303,8 @@ export class Claims<V> {
     isAlone = false
   ): Promise<Entry<V> | 'there' | 'again'> {
     const { peers, clock } = this.#init
-    // if this process was frozen, regain() detaches all flights synchronously, because no caller may join them now
-    if (clock.now() >= peers.standing.until) void peers.regain()
+    // if this process was frozen, resync() detaches all flights synchronously, because no caller may join them now
+    if (!peers.fence.isOpen(clock.now())) void peers.fence.resync()
     const underWay = joinable(this.making, key, peers, clock)
     if (underWay === undefined) return this.#start(key, make, said, isAlone).wait({ caller })
     return underWay.wait({ caller }).catch(async (err: unknown) => {

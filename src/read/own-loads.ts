@@ -214,7 +214,7 @@ export class OwnLoads<V> {
 
   #isHere (key: string): boolean {
     const now = this.#init.clock.now()
-    return now < this.#init.peers.standing.until && this.#init.cache.owned(key, now) !== undefined
+    return this.#init.peers.fence.isOpen(now) && this.#init.cache.owned(key, now) !== undefined
   }
 
   #takeOver (key: string, content: Content): void {
@@ -243,7 +243,7 @@ export class OwnLoads<V> {
   async #run (key: string, flight: Flight<Entry<V>>, why: Try): Promise<Entry<V>> {
     const { cache, loader, former, peers, clock } = this.#init
     // this member may be asking the others right now whether the second copies of a member that has gone are safe
-    if (cache.secondItems > 0 && clock.now() >= peers.standing.until) await peers.regain()
+    if (cache.secondItems > 0 && !peers.fence.isOpen(clock.now())) await peers.fence.resync()
     const owner = peers.owner(key)
     const isStandIn = owner !== undefined && owner !== peers.self
     if (isStandIn) {
@@ -388,7 +388,7 @@ export function joinable<T> (flights: Flights<T>, key: string, peers: Peers, clo
   if (flight?.strayedAt === undefined) return flight
   const momentLater = flight.strayedAt + MOMENT
   const now = clock.now()
-  if (now >= peers.standing.leasedFrom && (now <= momentLater || peers.isTold(key, momentLater))) return flight
+  if (now >= peers.fence.leasedFrom && (now <= momentLater || peers.isTold(key, momentLater))) return flight
   flights.detach(key)
   return undefined
 }

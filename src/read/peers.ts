@@ -1,5 +1,6 @@
 // What a group needs from the cluster, which lies above it. See cluster/ring-core.ts for the implementation.
 
+import type { ReadFence } from '../invalidation/read-fence.js'
 import type { MayTake } from '../transfer/take-over-check.js'
 import type { Member } from '../api/types/group.js'
 import type { Removal, Replacement } from '../rpc/wire/removal.js'
@@ -38,15 +39,8 @@ export interface Peers {
   readonly self: string
   /** The ids of all members, this node included. */
   readonly members: readonly string[]
-  /**
-   * This process may answer from memory while {@link Clock.now} is before `until`; see {@link regain}. `lapses` counts
-   * how often it lost that right.
-   */
-  readonly standing: { readonly until: number, readonly lapses: number, readonly leasedFrom: number }
-  /**
-   * Resolves when this process may answer from memory again. After it was frozen, it first has to ask what it missed.
-   */
-  regain (): Promise<void>
+  /** Whether this process may answer from memory. */
+  readonly fence: Pick<ReadFence, 'isOpen' | 'resync' | 'lapses' | 'leasedFrom'>
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
   owner (key: string): string | undefined
   /** The owner of all keys at one place of the ring, that is, with one {@link hash32}. */

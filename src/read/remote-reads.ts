@@ -207,7 +207,7 @@ export class RemoteReads<V> {
   #held (key: string): Entry<V> | undefined {
     const { cache, clock, peers } = this.#init
     const now = clock.now()
-    return now < peers.standing.until ? cache.owned(key, now) ?? cache.copy(key, now) : undefined
+    return peers.fence.isOpen(now) ? cache.owned(key, now) ?? cache.copy(key, now) : undefined
   }
 
   /**

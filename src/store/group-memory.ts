@@ -36,7 +36,7 @@ export interface GroupMemoryInit<V> extends StaleTimesInit<V> {
   /** The limit for all groups together; absent = there is none. */
   node?: NodeMemory | undefined
   /** Values that other members own are served only from this time on, because removals do not wait before. */
-  standing?: { readonly leasedFrom: number }
+  fence?: { readonly leasedFrom: number }
   /** false = no hot cache. */
   hot: false | { maxItems: number, ttl: number }
   /** 2 = this member has second copies, and has one made of each of its values. @default 1 */
@@ -81,7 +81,7 @@ const NEARLY = 0.9
 
 export class GroupMemory<V> implements Tenant {
   evictions = 0
-  readonly #standing: { readonly leasedFrom: number }
+  readonly #fence: { readonly leasedFrom: number }
   readonly #clock: Clock
   #maxBytes = 0
   #allBytes = 0
@@ -118,8 +118,8 @@ export class GroupMemory<V> implements Tenant {
   readonly #onDropped: GroupMemoryInit<V>['onDropped']
 
   constructor (init: GroupMemoryInit<V>) {
-    const { clock, maxBytes, codec, node, onOwned, onDropped, standing = { leasedFrom: -Infinity } } = init
-    this.#standing = standing
+    const { clock, maxBytes, codec, node, onOwned, onDropped, fence = { leasedFrom: -Infinity } } = init
+    this.#fence = fence
     this.#onOwned = onOwned
     this.#onDropped = onDropped
     this.#clock = clock
@@ -311,7 +311,7 @@ export class GroupMemory<V> implements Tenant {
    * @returns whether there is a value and `found` accepted it
    */
   answer (keys: KeyList, index: number, now: number, found: ValueSink, isOwner: boolean): boolean {
-    if (now < this.#standing.leasedFrom && !isOwner) return false
+    if (now < this.#fence.leasedFrom && !isOwner) return false
     return (
       this.#main.answer(keys, index, now, found, isOwner) ||
       this.#handedOver.answer(keys, index, now, found, isOwner) ||
@@ -349,7 +349,7 @@ export class GroupMemory<V> implements Tenant {
    * A fresh guest that may be served: a hot copy, a stand-in, or a value that this member owned until the ring changed.
    */
   copy (key: string, now: number): Entry<V> | undefined {
-    if (now < this.#standing.leasedFrom) return undefined
+    if (now < this.#fence.leasedFrom) return undefined
     const copy = freshIn(this.#hot, key, now) ?? freshIn(this.#standIns, key, now)
     if (copy !== undefined || this.#main.guests + this.#handedOver.items === 0) return copy
     const moved = this.#main.get(key) ?? this.#handedOver.get(key)
@@ -393,7 +393,7 @@ export class GroupMemory<V> implements Tenant {
   }
 
   #storeOfGuest (key: string, owner: string | undefined): EntryStore<V> | undefined {
-    if (this.#clock.now() < this.#standing.leasedFrom || this.#seconds.items + this.#main.guests === 0) return undefined
+    if (this.#clock.now() < this.#fence.leasedFrom || this.#seconds.items + this.#main.guests === 0) return undefined
     return [this.#seconds, this.#main].find(store => {
       const lease = store.leaseOf(key)
       return lease !== undefined && (owner === undefined || lease.peer === owner)

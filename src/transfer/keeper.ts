@@ -115,11 +115,11 @@ export class Keeper {
       clock,
       inheritsFrom,
       coherence,
-      coherence: { standing, takeOverCheck }
+      coherence: { fence, takeOverCheck }
     } = this.#init
     const now = clock.now()
     const known = this.#bonds.get(from)
-    if (known?.number !== number || !known.bond.under.isRunning(now) || !this.#isWhole(known) || now >= standing.until) {
+    if (known?.number !== number || !known.bond.under.isRunning(now) || !this.#isWhole(known) || !fence.isOpen(now)) {
       return this.#renew(from)
     }
     known.isAnswered = true
@@ -203,7 +203,7 @@ export class Keeper {
   async #renew (from: string): Promise<Copied> {
     const { clock, random, network, coherence } = this.#init
     const nothing: Copied = { bond: 0, isKept: false, hasOthers: true, refused: [] }
-    if (clock.now() >= coherence.standing.until) await coherence.standing.regain()
+    if (!coherence.fence.isOpen(clock.now())) await coherence.fence.resync()
     const lease = await network.peer(from).touch()
     if (typeof lease !== 'object') return nothing
     this.#keepUp(lease)
@@ -261,7 +261,7 @@ export class Keeper {
     )
     if (since === Infinity) return
     const number = ++this.#inquiries
-    void coherence.standing.suspendFor(async () => {
+    void coherence.fence.suspendFor(async () => {
       const isTold = await this.#hearAll(clock.now() - since)
       for (const bond of doubtful) bond.isSafe = isTold
       // the ring has changed meanwhile, and the others are asked once more

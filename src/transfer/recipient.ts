@@ -199,11 +199,11 @@ export class Recipient {
   }
 
   async #sendAll (): Promise<void> {
-    const { clock, pace, coherence: { standing } } = this.#init
+    const { clock, pace, coherence: { fence } } = this.#init
     const underWay = new Set<Promise<void>>()
     do {
       // this node was frozen, so its values may be old
-      if (clock.now() >= standing.until) await standing.regain()
+      if (!fence.isOpen(clock.now())) await fence.resync()
       const isOwner = this.#awaited.length === 0 && this.#gifts.size > 0 && !this.#areCopiesNext
       const most = (isOwner || this.isHeir) && this.#bond !== 0 && pace() === 0 ? MOST_UNDER_WAY : 1
       const sending: Promise<void> = this.#sendFrame(isOwner).finally(() => { underWay.delete(sending) })

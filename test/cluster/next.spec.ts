@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mock } from 'node:test'
 import { pause, systemClock } from '../../src/util/clock.js'
-import { Standing } from '../../src/invalidation/read-fence.js'
+import { ReadFence } from '../../src/invalidation/read-fence.js'
 import { cacheHandlerOf } from '../../src/integrations/next/cache-handler.js'
 import { BuildSite, Site } from '../../src/integrations/next/entries.js'
 import { useCacheHandlerOf } from '../../src/integrations/next/use-cache-handler.js'
@@ -339,13 +339,13 @@ describe('groupcache/next', () => {
   describe('an instance that was given up, and so not told of a revalidation', () => {
     let own: TestCluster
     let sites: [Site, Site]
-    let standings: Standing[]
+    let fences: ReadFence[]
     /** The groups of the first site, through which it tells the other one. */
     let groups: object[]
     beforeEach(async () => {
-      standings = []
-      const undo = patch(Standing, 'start', start => function (this: Standing) {
-        standings.push(this)
+      fences = []
+      const undo = patch(ReadFence, 'start', start => function (this: ReadFence) {
+        fences.push(this)
         start.call(this)
       })
       own = await createTestCluster(2).finally(undo)
@@ -363,7 +363,13 @@ describe('groupcache/next', () => {
       for (const group of groups) Reflect.deleteProperty(group, 'loadAt')
       expect(sites[1].revalidations.isExpired([tag], 1)).to.equal(false)
     }
-    const freeze = (): void => { for (const standing of standings) standing.until = systemClock.now() }
+    /** Closes each fence until it is resynced, as a freeze does. */
+    function freeze (): void {
+      for (const fence of fences) {
+        const { lapses } = fence
+        fence.isOpen = now => fence.lapses > lapses && ReadFence.prototype.isOpen.call(fence, now)
+      }
+    }
 
     it('shows the old page to nobody when it wakes', async () => {
       const handler = new (cacheHandlerOf(() => sites[1]))()

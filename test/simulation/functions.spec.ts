@@ -97,10 +97,10 @@ describe('a store keeps its values when a function wakes', () => {
     const restore = patch(Verdicts, 'takeOwnWord', takeOwnWord => function (this: Verdicts, record) { return record.id !== first.id && takeOwnWord.call(this, record) })
     first.thaw('timers first')
     await cluster.done(first.group.get('new')).then(() => cluster.run(100)).finally(restore)
-    const { lapses } = store.core.coherence.standing
+    const { lapses } = store.core.coherence.fence
     expect(store.core.view.has(first.id)).to.equal(false)
     store.membership.hear(first.id, { ...first.membership.self, incarnation: first.membership.self.incarnation + 1 })
-    expect([store.core.view.has(first.id), store.core.coherence.standing.lapses]).to.deep.equal([true, lapses])
+    expect([store.core.view.has(first.id), store.core.coherence.fence.lapses]).to.deep.equal([true, lapses])
   })
 
   it('and is frozen before the store could ask it what it has removed, which the store learns when it wakes again', async () => {

@@ -3,7 +3,7 @@
 import {
   Announcer, Bond, CacheGroup, CatchUp, Claims, Coherence, Coordinator, Entry, EntryStore, FORGET, Flight, Flights,
   GroupMemory, Heard, Judge, KeptValues, MovedLease, Network, OwnLoads, Peer, Reach, RecentRemovals, Relay, Removed,
-  SealedWriter, Standing, TakeOverCheck, isLeft
+  SealedWriter, ReadFence, TakeOverCheck, isLeft
 } from './internals.js'
 import { SimMachine } from './sim-machine.js'
 import { MemoryStorage } from '../memory-storage.js'
@@ -195,8 +195,8 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'a process that was frozen answers from memory at once',
     scenario: removals.ownerIsFrozen,
     apply: () => all(
-      patch(Standing, 'start', () => function (this: Standing) { this.until = Infinity }),
-      patch(Standing, 'suspendFor', () => async () => {})
+      patch(ReadFence, 'isOpen', () => () => true),
+      patch(ReadFence, 'suspendFor', () => async () => {})
     )
   },
   {

@@ -210,7 +210,7 @@ export class SimNode implements Host {
     await this.handOver()
     await this.sayGoodbye()
     if (this.#kept === undefined || !this.isUp) return this.stop()
-    const isCurrent = this.clock.now() < this.core.coherence.standing.until
+    const isCurrent = this.core.coherence.fence.isOpen(this.clock.now())
     const others = this.core.view.others()
     this.#end()
     if (isCurrent) await this.#kept.finish(others, { end, maxBytes: Infinity })

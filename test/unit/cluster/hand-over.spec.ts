@@ -86,7 +86,7 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
       },
       groups: new Map(Object.entries(moved).map(([name, keys]) => [name, server(keys)])),
       network: { peer: (id: string) => ({ call: (_message: unknown, copies: Copies) => give(id, copies), touch: () => fixture.touch(id) }) },
-      coherence: { standing: { until: Infinity }, takeOverCheck: { outlived: () => [] } },
+      coherence: { fence: { isOpen: () => true }, takeOverCheck: { outlived: () => [] } },
       onProgress: (each: HandOverProgress) => { fixture.progress.push(each) },
       clock,
       log: fakeLog()

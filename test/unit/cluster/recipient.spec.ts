@@ -17,7 +17,7 @@ describe('a member that is sent values', () => {
       const recipient = new Recipient('b', {
         groups: new Map(),
         network: { peer: () => ({ call }) },
-        coherence: { standing: { until: Infinity }, takeOverCheck: {} },
+        coherence: { fence: { isOpen: () => true }, takeOverCheck: {} },
         onCopied: () => {},
         onReturned: () => {},
         onLost: () => {},

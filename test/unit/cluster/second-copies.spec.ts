@@ -55,7 +55,7 @@ class Successor {
     const drops = (): number => this.drops
     this.#lease = new Lease('b', clock.now() + LEASE)
     const coherence = {
-      standing: { until: Infinity, suspendFor: (work: () => Promise<void>) => work() },
+      fence: { isOpen: () => true, suspendFor: (work: () => Promise<void>) => work() },
       takeOverCheck: new TakeOverCheck({ network, recent: this.#recent, clock, log: fakeLog() }),
       catchUp: { onTakeOver: () => {}, get drops () { return drops() } },
       coordinator: { knows: (ticket: Ticket) => this.#known.has(ticket) },
@@ -255,7 +255,7 @@ describe('the second copy of a value', () => {
   })
 
   /** This node owns the key, and member b answers each frame in this way. @returns what happens, in order */
-  function owner (answer: (frames: number) => Partial<Copied> | Promise<never>, standing = { until: Infinity, regain: async () => {} }, own = [KEY, 'other']): { copier: Replicator, sent: string[], clock: FakeClock, change: (successor: string) => void } {
+  function owner (answer: (frames: number) => Partial<Copied> | Promise<never>, fence = { isOpen: (): boolean => true, resync: async () => {} }, own = [KEY, 'other']): { copier: Replicator, sent: string[], clock: FakeClock, change: (successor: string) => void } {
     const sent: string[] = []
     const clock = new FakeClock()
     let successor = 'b'
@@ -279,7 +279,7 @@ describe('the second copy of a value', () => {
       view: { rings, hasSeveralKeepers: true, placement: () => ['me', successor], get: (id: string) => id === successor ? {} : undefined },
       groups: new Map([['g', { format: '', hasCopies: true, memory: { inTouch: () => {}, isMoved: () => false, keys: (isMoved: boolean) => (isMoved ? [] : own).map(key => ({ key }))[Symbol.iterator](), toSend: (key: string) => ({ key, bytes: place.fill(1), ttl: 1_000, age: 0, tags: [] }) } }]]),
       network: { peer: () => ({ call }) },
-      coherence: { standing, takeOverCheck: { outlived: () => [] } },
+      coherence: { fence, takeOverCheck: { outlived: () => [] } },
       clock,
       log: fakeLog()
     } as unknown as ReplicatorInit)
@@ -289,7 +289,7 @@ describe('the second copy of a value', () => {
 
   it('is sent by an owner that was frozen only when that knows what was removed meanwhile', async () => {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const { copier, sent } = owner(() => ({}), { until: -Infinity, regain: () => promise })
+    const { copier, sent } = owner(() => ({}), { isOpen: () => false, resync: () => promise })
     const copied = copier.copied('g', KEY)
     await settled()
     expect(sent).to.deep.equal([])
@@ -309,7 +309,7 @@ describe('the second copy of a value', () => {
 
   it('is sent to the next in line when its member goes before it has left', async () => {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const { copier, sent, clock, change } = owner(() => ({}), { until: -Infinity, regain: () => promise })
+    const { copier, sent, clock, change } = owner(() => ({}), { isOpen: () => false, resync: () => promise })
     change('c')
     copier.stored('g', 'new')
     await clock.advance(COPY_DELAY)

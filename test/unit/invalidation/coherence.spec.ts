@@ -59,7 +59,7 @@ describe('a process that wakes', () => {
       return id === 'b' ? [announced(keys('k'))] : []
     }
     await clock.sleep(FROZEN)
-    return { clock, network, group, coherence, isBack: () => clock.now() < coherence.standing.until, asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
+    return { clock, network, group, coherence, isBack: () => coherence.fence.isOpen(clock.now()), asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
   }
 
   it('goes on asking one that has cut their connections, for what it missed by then, and has dropped nothing', async () => {
@@ -110,7 +110,7 @@ describe('a process that wakes', () => {
       await clock.advance(MAX_STANDSTILL)
       network.onCatchUp = async () => { throw new Error('connection refused') }
       await end(clock, network, coherence)
-      expect(clock.now()).to.be.lessThan(coherence.standing.until)
+      expect(coherence.fence.isOpen(clock.now())).to.equal(true)
       coherence.stop()
       return group.done
     }

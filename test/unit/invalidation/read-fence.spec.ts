@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Standing } from '../../../src/invalidation/read-fence.js'
+import { ReadFence } from '../../../src/invalidation/read-fence.js'
 import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/constants.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import type { Clock, Timer } from '../../../src/util/clock.js'
@@ -17,12 +17,12 @@ class LateClock implements Clock {
   standStill (ms: number): void { this.#stoodStill += ms }
 }
 
-function start (): { clock: LateClock, standing: Standing, asked: number[], lapses: () => number, answer: () => void, mayAnswer: () => boolean } {
+function start (): { clock: LateClock, fence: ReadFence, asked: number[], lapses: () => number, answer: () => void, mayAnswer: () => boolean } {
   const clock = new LateClock()
   const asked: number[] = []
   let lapses = 0
   let answered = Promise.withResolvers<void>()
-  const standing = new Standing({
+  const fence = new ReadFence({
     clock,
     catchUp: elapsed => {
       asked.push(elapsed)
@@ -30,17 +30,17 @@ function start (): { clock: LateClock, standing: Standing, asked: number[], laps
     },
     onLapse: () => { lapses++ }
   })
-  standing.start()
+  fence.start()
   return {
     clock,
-    standing,
+    fence,
     asked,
     lapses: () => lapses,
     answer: () => {
       answered.resolve()
       answered = Promise.withResolvers()
     },
-    mayAnswer: () => clock.now() < standing.until
+    mayAnswer: () => fence.isOpen(clock.now())
   }
 }
 
@@ -55,10 +55,10 @@ describe('whether this process may answer from memory:', () => {
   })
 
   it('not before it was started, nor after it was stopped, which leaves no timer', () => {
-    const never = new Standing({ clock: new FakeClock(), catchUp: async () => {}, onLapse: () => {} })
-    expect(never.until).to.equal(-Infinity)
-    const { clock, standing, mayAnswer } = start()
-    standing.stop()
+    const never = new ReadFence({ clock: new FakeClock(), catchUp: async () => {}, onLapse: () => {} })
+    expect(never.isOpen(0)).to.equal(false)
+    const { clock, fence, mayAnswer } = start()
+    fence.stop()
     expect([mayAnswer(), clock.timers]).to.deep.equal([false, 0])
   })
 
@@ -71,18 +71,18 @@ describe('whether this process may answer from memory:', () => {
   })
 
   it('after a longer one not before the others were asked what was missed, since it was last known to turn', async () => {
-    const { clock, standing, asked, lapses, answer, mayAnswer } = start()
+    const { clock, fence, asked, lapses, answer, mayAnswer } = start()
     await clock.advance(MAX_STANDSTILL)
     clock.standStill(60_000)
     expect(mayAnswer()).to.equal(false)
-    const regained = standing.regain()
+    const resynced = fence.resync()
     expect([asked, lapses()]).to.deep.equal([[60_000], 1])
     await settled()
     expect(mayAnswer()).to.equal(false)
     answer()
-    await regained
+    await resynced
     expect(mayAnswer()).to.equal(true)
-    expect(standing.until).to.equal(clock.now() + MAX_STANDSTILL)
+    expect([MAX_STANDSTILL - 1, MAX_STANDSTILL].map(ms => fence.isOpen(clock.now() + ms))).to.deep.equal([true, false])
   })
 
   it('it finds out by itself that it stood still, if nobody asks', async () => {
@@ -96,34 +96,34 @@ describe('whether this process may answer from memory:', () => {
   })
 
   it('all who wait wait for the same', async () => {
-    const { clock, standing, asked, answer } = start()
+    const { clock, fence, asked, answer } = start()
     clock.standStill(60_000)
-    const waits = [standing.regain(), standing.regain()]
+    const waits = [fence.resync(), fence.resync()]
     await clock.advance(MAX_STANDSTILL)
-    waits.push(standing.regain())
+    waits.push(fence.resync())
     expect(asked).to.deep.equal([60_000])
     answer()
     await Promise.all(waits)
   })
 
   it('one that stands still again while it asks asks again: what it heard is old', async () => {
-    const { clock, standing, asked, answer, mayAnswer } = start()
+    const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
-    const regained = standing.regain()
+    const resynced = fence.resync()
     clock.standStill(2 * CATCH_UP_TIMEOUT + 1)
     answer()
     await settled()
     expect(asked).to.deep.equal([60_000, 2 * CATCH_UP_TIMEOUT + 1])
     expect(mayAnswer()).to.equal(false)
     answer()
-    await regained
+    await resynced
     expect(mayAnswer()).to.equal(true)
   })
 
   it('one that is asked to wait for something waits for that, and for all such things', async () => {
-    const { standing, lapses, mayAnswer } = start()
+    const { fence, lapses, mayAnswer } = start()
     const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const waits = [standing.suspendFor(() => first.promise), standing.suspendFor(() => second.promise)]
+    const waits = [fence.suspendFor(() => first.promise), fence.suspendFor(() => second.promise)]
     expect([mayAnswer(), lapses()]).to.deep.equal([false, 2])
     first.resolve()
     await settled()
@@ -134,24 +134,24 @@ describe('whether this process may answer from memory:', () => {
   })
 
   it('one that is stopped while it asks does not answer afterwards', async () => {
-    const { clock, standing, answer, mayAnswer } = start()
+    const { clock, fence, answer, mayAnswer } = start()
     clock.standStill(60_000)
-    const regained = standing.regain()
-    standing.stop()
+    const resynced = fence.resync()
+    fence.stop()
     answer()
-    await regained
+    await resynced
     expect(mayAnswer()).to.equal(false)
   })
 
   it('after a freeze that is first noticed when something else has to be asked: all are asked what was missed, too', async () => {
-    const { clock, standing, asked, answer, mayAnswer } = start()
+    const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
-    const regained = standing.suspendFor(async () => {})
+    const resynced = fence.suspendFor(async () => {})
     expect(asked).to.deep.equal([60_000])
     await settled()
     expect(mayAnswer()).to.equal(false)
     answer()
-    await regained
+    await resynced
     expect(mayAnswer()).to.equal(true)
   })
 })
