@@ -19,7 +19,7 @@ import {
 } from './validation.js'
 import { Entry } from '../store/entry.js'
 import { nextRound, untilNextRound, within } from '../util/clock.js'
-import { HOW_OLD, KEYS } from '../rpc/wire/messages.js'
+import { HOW_OLD, KEYS } from '../rpc/messages/read.js'
 import { Batch } from '../read/batch.js'
 import { warnOfForgottenReturn } from '../read/forgotten-return.js'
 import { checkKey } from '../read/cache-group.js'
@@ -38,7 +38,7 @@ import type {
   SignalOptions,
   Member
 } from './types/group.js'
-import type { Age, KeysPage } from '../rpc/wire/messages.js'
+import type { Age, KeysPage } from '../rpc/messages/read.js'
 import type { Held } from '../read/claims.js'
 import type { Flight, WaitOptions } from '../read/flights.js'
 import type { GetTrace } from '../observability/tracing.js'

@@ -50,7 +50,7 @@ import {
   warnOfTakenName
 } from '../observability/warnings.js'
 import { folderKeysOf } from '../transport/cluster-security.js'
-import { DAY, DISMISS, FIGURES } from '../rpc/wire/messages.js'
+import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { EVERY_GROUP } from '../rpc/wire/removal.js'
 import type { KeptValues } from '../transfer/folder/kept-values.js'
 import type { FolderKey } from '../transfer/folder/sealed-file.js'

@@ -8,33 +8,10 @@ import { nothingFound } from '../rpc/wire/found-values.js'
 import { Answerers, servedBy } from '../rpc/responder.js'
 import { Network } from '../rpc/network.js'
 import { stringsOf } from '../store/ascii-keys.js'
-import {
-  CATCH_UP,
-  CLAIM,
-  COPY,
-  DAY,
-  DISMISS,
-  ESTABLISHED,
-  EXPIRE,
-  FIGURES,
-  FORGET,
-  FORGET_EXPIRED,
-  GET_MANY,
-  GIVE,
-  HEIR,
-  HELD,
-  HOW_OLD,
-  KEYS,
-  PING,
-  PROBE,
-  REMOVE,
-  SET,
-  SETTLE,
-  STORE,
-  SUCCEED,
-  TAKE_MANY,
-  WAITS
-} from '../rpc/wire/messages.js'
+import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
+import { CLAIM, GET_MANY, HOW_OLD, KEYS, SETTLE, TAKE_MANY, WAITS } from '../rpc/messages/read.js'
+import { COPY, ESTABLISHED, GIVE, HEIR, HELD, SUCCEED } from '../rpc/messages/transfer.js'
+import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
 import { areClientOnly } from './membership/member-record.js'
 import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './readiness.js'
@@ -48,7 +25,7 @@ import type { Member } from '../api/types/group.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
-import type { Probed } from '../rpc/wire/messages.js'
+import type { Probed } from '../rpc/messages/cluster.js'
 import type { NetworkInit } from '../rpc/network.js'
 import type { HandOverLimits } from '../transfer/replicator.js'
 import type { NameCheckInit } from './readiness.js'

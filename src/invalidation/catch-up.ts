@@ -12,7 +12,8 @@ import {
   REMOVALS_KEPT_FOR
 } from '../util/constants.js'
 import { ConnectionLostError, PeerUnreachableError } from '../api/errors.js'
-import { CATCH_UP, PING } from '../rpc/wire/messages.js'
+import { CATCH_UP } from '../rpc/messages/invalidation.js'
+import { PING } from '../rpc/messages/cluster.js'
 import type { Clock } from '../util/clock.js'
 import type { Announced } from '../rpc/wire/removal.js'
 import type { Others } from '../rpc/port.js'

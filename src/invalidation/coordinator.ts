@@ -11,7 +11,7 @@
 
 import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
-import { removing, SET } from '../rpc/wire/messages.js'
+import { SET, removing } from '../rpc/messages/invalidation.js'
 import { EVERY_GROUP, concerns, namesOf } from '../rpc/wire/removal.js'
 import { digestOf } from './announcer.js'
 import { Tickets } from './removal-memory.js'

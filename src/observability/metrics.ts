@@ -7,7 +7,7 @@
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
 import { noting, tellPrometheus } from './prometheus.js'
-import * as messages from '../rpc/wire/messages.js'
+import * as messages from '../rpc/messages/all.js'
 import type { CounterGroup, Histogram, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { GroupStats, Member } from '../api/types/group.js'
 import type { GroupcacheStats, HandOverProgress } from '../api/types/groupcache.js'

@@ -125,7 +125,7 @@ export type LoadOutcome = 'ok' | 'error' | 'timeout' | 'left'
 
 /**
  * What members ask each other for: 'get', 'moved' = a value of a former owner, 'look', or the name of a kind in
- * rpc/wire/messages.ts.
+ * rpc/messages/.
  */
 export type RequestKind = string
 

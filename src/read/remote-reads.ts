@@ -12,7 +12,7 @@ import {
   messageOf
 } from '../api/errors.js'
 import { LOAD, inThisContext } from '../observability/tracing.js'
-import { GET_MANY } from '../rpc/wire/messages.js'
+import { GET_MANY } from '../rpc/messages/read.js'
 import type { Entry } from '../store/entry.js'
 import type { Clock } from '../util/clock.js'
 import type { GroupMemory } from '../store/group-memory.js'

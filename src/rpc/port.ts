@@ -5,7 +5,7 @@ import { PeerUnreachableError } from '../api/errors.js'
 import type { Lease } from '../store/lease.js'
 import type { Abortable } from '../util/abort-signal.js'
 import type { Ask, Value } from './wire/ask.js'
-import type { Message } from './wire/messages.js'
+import type { Message } from './messages/message.js'
 import type { PeerId } from '@libp2p/interface'
 
 /** The network between a peer and this node loses large packets, and the message would need them. */

@@ -2,10 +2,10 @@
 // the receiver can tell whether it knows of a later removal.
 
 import { MAX_COPIES_BYTES } from '../util/constants.js'
-import { MAX_COPIES } from '../rpc/wire/messages.js'
+import { MAX_COPIES } from '../rpc/messages/transfer.js'
 import type { SentValue } from '../store/group-memory.js'
 import type { Coherence } from '../invalidation/coherence.js'
-import type { Copies } from '../rpc/wire/messages.js'
+import type { Copies } from '../rpc/messages/transfer.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 
 /** The most values in one frame: the receiver handles them without a break. */

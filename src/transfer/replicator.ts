@@ -13,7 +13,7 @@ import { COPY_CHECK, COPY_DELAY, COPY_PATIENCE, HAND_OVER_DELAY, TAKE_OVER_WINDO
 import { placement } from '../cluster/ring/placement.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
-import type { KeyOfGroup } from '../rpc/wire/messages.js'
+import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { Queue, RecipientInit } from './recipient.js'
 import type { Rings, View } from '../cluster/view.js'
 import type { CacheGroup } from '../read/cache-group.js'

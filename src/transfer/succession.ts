@@ -10,11 +10,12 @@
 
 import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
-import { ESTABLISHED, HEIR, SUCCEED } from '../rpc/wire/messages.js'
+import { ESTABLISHED, HEIR, SUCCEED } from '../rpc/messages/transfer.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { Network } from '../rpc/network.js'
-import type { ClusterAge, Message } from '../rpc/wire/messages.js'
+import type { ClusterAge } from '../rpc/messages/transfer.js'
+import type { Message } from '../rpc/messages/message.js'
 import type { View } from '../cluster/view.js'
 import type { Logger } from '@libp2p/interface'
 

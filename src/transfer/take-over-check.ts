@@ -8,7 +8,7 @@
 import { pause, within } from '../util/clock.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
-import { CATCH_UP } from '../rpc/wire/messages.js'
+import { CATCH_UP } from '../rpc/messages/invalidation.js'
 import type { Clock } from '../util/clock.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Others } from '../rpc/port.js'

@@ -4,9 +4,9 @@ import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readF
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
-import { DIGEST, readFrame, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { DIGEST, readFrame, writeFrame } from '../../../src/rpc/messages/message.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
-import type { FrameBody } from '../../../src/rpc/wire/messages.js'
+import type { FrameBody } from '../../../src/rpc/messages/message.js'
 import type { Target } from '../target.js'
 
 /** Reads a frame, and returns what writes it. */

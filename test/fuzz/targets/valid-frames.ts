@@ -3,13 +3,15 @@
 import { FoundWriter } from '../../../src/rpc/wire/found-values.js'
 import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
-import * as messages from '../../../src/rpc/wire/messages.js'
-import { DIGEST, MISSED, SET, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
+import { MISSED, SET } from '../../../src/rpc/messages/invalidation.js'
 import type { Ask } from '../../../src/rpc/wire/ask.js'
 import type { FoundValues } from '../../../src/rpc/wire/found-values.js'
-import type { Copied, Copies, Message } from '../../../src/rpc/wire/messages.js'
+import type { Copied, Copies } from '../../../src/rpc/messages/transfer.js'
+import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, Replacement } from '../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
+import * as messages from '../../../src/rpc/messages/all.js'
 
 const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated']
 const HOPS: readonly Hop[] = ['owner', 'forwarded']

@@ -3,7 +3,8 @@
 import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
 import { FrameType, idAfter, idOf, readGet, typeOf } from '../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
-import { CATCH_UP, DIGEST, MISSED, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { CATCH_UP, MISSED } from '../../../src/rpc/messages/invalidation.js'
+import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import type { Stream } from '@libp2p/interface'
 import type { Attack } from '../attack.js'
 

@@ -3,7 +3,8 @@
 import { MAX_KEY_BYTES } from '../../../src/util/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
 import { GROUP } from '../values.js'
-import { FORGET, REMOVE, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { FORGET, REMOVE } from '../../../src/rpc/messages/invalidation.js'
+import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { Attack } from '../attack.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 

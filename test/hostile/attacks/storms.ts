@@ -2,7 +2,9 @@
 
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
-import { CATCH_UP, PING, PROBE, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { CATCH_UP } from '../../../src/rpc/messages/invalidation.js'
+import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
+import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { Attack } from '../attack.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 

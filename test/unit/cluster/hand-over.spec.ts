@@ -9,7 +9,7 @@ import { fakeLog } from '../../support/fake-log.js'
 import type { HandOverLimits, ReplicatorInit } from '../../../src/transfer/replicator.js'
 import type { Departing } from '../../../src/cluster/ring-core.js'
 import type { HandOverProgress } from '../../../src/index.js'
-import type { Copied, Copies } from '../../../src/rpc/wire/messages.js'
+import type { Copied, Copies } from '../../../src/rpc/messages/transfer.js'
 import type { CacheGroup } from '../../../src/read/cache-group.js'
 
 /** For each key, whether the member has taken it; undefined = the member lacks the group. */

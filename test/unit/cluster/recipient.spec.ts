@@ -3,7 +3,7 @@ import { Recipient } from '../../../src/transfer/recipient.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import type { RecipientInit } from '../../../src/transfer/recipient.js'
-import type { Copied, Copies } from '../../../src/rpc/wire/messages.js'
+import type { Copied, Copies } from '../../../src/rpc/messages/transfer.js'
 
 describe('a member that is sent values', () => {
   for (const callback of ['onCopied', 'onReturned', 'onLost'] as const) {

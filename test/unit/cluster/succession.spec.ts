@@ -8,7 +8,7 @@ import { A, B, C, D, record, viewOf } from './view-fixture.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { RingPlace, SuccessionInit } from '../../../src/transfer/succession.js'
 import type { View } from '../../../src/cluster/view.js'
-import type { ClusterAge } from '../../../src/rpc/wire/messages.js'
+import type { ClusterAge } from '../../../src/rpc/messages/transfer.js'
 
 interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPlace[], peers: { standstill: number } }
 

@@ -1,11 +1,11 @@
 // A cluster as the rules of coherence see it, whose answers a test gives.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { Lease } from '../../../src/store/lease.js'
 import { digestOf } from '../../../src/invalidation/announcer.js'
+import type { Lease } from '../../../src/store/lease.js'
 import type { Forgetful, Ring } from '../../../src/invalidation/network.js'
 import type { Other, Others } from '../../../src/rpc/port.js'
-import type { Message } from '../../../src/rpc/wire/messages.js'
+import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../../../src/rpc/wire/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')

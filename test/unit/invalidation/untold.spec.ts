@@ -5,7 +5,7 @@ import { View } from '../../../src/cluster/view.js'
 import { partWithUntold } from '../../../src/invalidation/coordinator.js'
 import { LEASE } from '../../../src/util/constants.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
-import { PING } from '../../../src/rpc/wire/messages.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { RpcPair } from '../../support/rpc-pair.js'
 
 const far = FAR.toString()

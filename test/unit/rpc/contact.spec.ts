@@ -10,9 +10,10 @@ import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
+import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 import type { FakeStream } from '../../support/fake-stream.js'
-import { DIGEST, PING, writeFrame } from '../../../src/rpc/wire/messages.js'
 
 describe('contact with a peer', () => {
   it('is not there before anything was asked', () => {

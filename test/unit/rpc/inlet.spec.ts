@@ -6,7 +6,8 @@ import { FRAMES_PER_TURN, FairTurns, framesForHit } from '../../../src/rpc/fair-
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
-import { PING, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
+import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
 const FLOOD = 5 * FRAMES_PER_TURN / framesForHit(0)

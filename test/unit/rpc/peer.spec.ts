@@ -8,8 +8,10 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, PING, REMOVE, SET, answer } from '../../../src/rpc/wire/messages.js'
-import type { Message } from '../../../src/rpc/wire/messages.js'
+import { CATCH_UP, FORGET, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
+import { answer } from '../../../src/rpc/messages/message.js'
+import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]

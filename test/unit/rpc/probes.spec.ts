@@ -8,8 +8,9 @@ import { settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
 import { framesIn, written } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
-import { DIGEST, PROBE, readFrame } from '../../../src/rpc/wire/messages.js'
-import type { Probed } from '../../../src/rpc/wire/messages.js'
+import { DIGEST, readFrame } from '../../../src/rpc/messages/message.js'
+import { PROBE } from '../../../src/rpc/messages/cluster.js'
+import type { Probed } from '../../../src/rpc/messages/cluster.js'
 
 const probe = (id: number, member: Uint8Array | string): Uint8Array => written(frames => { frames.frame(PROBE.type, id, Buffer.from(member)) })
 

@@ -6,7 +6,9 @@ import { startAnsweringEnd as start } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
-import { DIGEST, FORGET, PING, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
+import { FORGET } from '../../../src/rpc/messages/invalidation.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }

@@ -7,7 +7,8 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, PING } from '../../../src/rpc/wire/messages.js'
+import { CATCH_UP, FORGET } from '../../../src/rpc/messages/invalidation.js'
+import { PING } from '../../../src/rpc/messages/cluster.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
 

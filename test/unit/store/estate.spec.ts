@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { PackedValues } from '../../../src/rpc/wire/packed-values.js'
-import { COPY, copyOfPacked, readFrame, writeFrame } from '../../../src/rpc/wire/messages.js'
+import { COPY, copyOfPacked } from '../../../src/rpc/messages/transfer.js'
+import { readFrame, writeFrame } from '../../../src/rpc/messages/message.js'
 import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import { LENGTH_BYTES } from '../../../src/rpc/wire/frames.js'
 import { content, KEEP, start } from './cache-fixture.js'

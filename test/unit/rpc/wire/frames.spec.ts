@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import * as fc from 'fast-check'
 import { MAX_PACKED_BYTES } from '../../../../src/store/arena.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
@@ -8,10 +7,13 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, idAfter, readBare, readFailure, readGet, readValue, FieldWriter } from '../../../../src/rpc/wire/frames.js'
 import { plain } from '../../../support/asking-end.js'
 import { allOf, framesIn, written } from '../../../support/fake-stream.js'
-import { DIGEST, FORGET, PING, SET, readFrame, writeFrame } from '../../../../src/rpc/wire/messages.js'
-import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
+import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { FORGET, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { PING } from '../../../../src/rpc/messages/cluster.js'
 import { thrownBy } from '../../../support/thrown.js'
+import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
 import type { GetRequest } from '../../../../src/rpc/wire/frames.js'
+import * as fc from 'fast-check'
 
 const id = fc.nat({ max: 0xffffffff })
 const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated', 'load', 'reload')

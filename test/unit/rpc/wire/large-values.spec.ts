@@ -11,7 +11,9 @@ import { written } from '../../../support/fake-stream.js'
 import { getOn } from '../../../support/get-on.js'
 import { FAR, NEAR, startRpcPair } from '../../../support/rpc-pair.js'
 import { until } from '../../../support/until.js'
-import { DIGEST, PING, SET, writeFrame } from '../../../../src/rpc/wire/messages.js'
+import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { PING } from '../../../../src/rpc/messages/cluster.js'
+import { SET } from '../../../../src/rpc/messages/invalidation.js'
 
 const PARTS = 10
 const large = (seed = 1): Buffer => Buffer.alloc(PARTS * PIECE_BYTES - 10, seed)

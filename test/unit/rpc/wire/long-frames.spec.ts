@@ -1,7 +1,6 @@
 // Frames that travel in parts, from the writer to the reader.
 
 import { expect } from 'chai'
-import * as fc from 'fast-check'
 import { MAX_LONG_BYTES } from '../../../../src/util/constants.js'
 import { OverloadedError, ProtocolViolationError } from '../../../../src/api/errors.js'
 import { Room } from '../../../../src/rpc/wire/rooms.js'
@@ -10,7 +9,10 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue, typeOf } from '../../../../src/rpc/wire/frames.js'
 import { plain } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
-import { DIGEST, PING, SET, writeFrame } from '../../../../src/rpc/wire/messages.js'
+import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { PING } from '../../../../src/rpc/messages/cluster.js'
+import { SET } from '../../../../src/rpc/messages/invalidation.js'
+import * as fc from 'fast-check'
 
 /** So many bytes that a piece in the wrong place shows. */
 const content = (length: number, seed = 0): Buffer => Buffer.from(Uint8Array.from({ length }, (_, i) => (i * 7 + (i >> 8) + seed) % 251))

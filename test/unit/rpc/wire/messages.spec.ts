@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import * as fc from 'fast-check'
 import { bytes as asBytes } from '../../../../src/store/codec/built-in.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
@@ -10,11 +9,15 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FieldWriter, HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
-import { CATCH_UP, FIGURES, FORGET, GET_MANY, MISSED, PROBE, REMOVE, SET, readFrame, writeFrame } from '../../../../src/rpc/wire/messages.js'
-import type { FrameBody } from '../../../../src/rpc/wire/messages.js'
+import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
+import { GET_MANY } from '../../../../src/rpc/messages/read.js'
+import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
+import type { FrameBody } from '../../../../src/rpc/messages/message.js'
 import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
 import type { Announced, Hop, Removal, Replacement } from '../../../../src/rpc/wire/removal.js'
+import * as fc from 'fast-check'
 
 const name = fc.string({ unit: 'binary', maxLength: 40 })
 const removal: fc.Arbitrary<Removal> = fc.oneof(

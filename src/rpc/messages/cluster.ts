@@ -1,0 +1,81 @@
+// The requests about members: their health and their figures.
+
+import { ProtocolViolationError } from '../../api/errors.js'
+import { readFigures, readQuestion, writeFigures, writeQuestion } from '../wire/figures.js'
+import { DONE, answer, done } from './message.js'
+import type { Figures, FiguresQuestion, OldFigures } from '../wire/figures.js'
+import type { Message } from './message.js'
+
+export const PING: Message<void, void> = {
+  name: 'ping',
+  type: 3,
+  write: () => {},
+  read: () => {},
+  answer: DONE,
+  isUrgent: true
+}
+
+/** Limit on a peer id as text. */
+const MAX_PEER_ID_BYTES = 128
+
+/**
+ * The result of probing a member: it answers; it is silent, for whatever reason; or its host refuses connections, as it
+ * does once the process has ended.
+ */
+export type Probed = 'answers' | 'silent' | 'gone'
+
+const PROBED = ['gone', 'answers', 'silent'] as const satisfies readonly Probed[]
+
+/**
+ * Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up
+ * is asked too.
+ */
+export const PROBE: Message<string, Probed> = {
+  name: 'probe',
+  type: 8,
+  maxBytes: MAX_PEER_ID_BYTES,
+  write: (_fields, member) => Buffer.from(member),
+  read: fields => {
+    const member = fields.restAsText()
+    if (member === '') throw new ProtocolViolationError('a probe that names nobody')
+    return member
+  },
+  answer: done<Probed>(said => PROBED.indexOf(said), code => PROBED[code] ?? 'silent'),
+  lane: 'removals',
+  isUrgent: true,
+  reachesGivenUp: true
+}
+
+/**
+ * Asks a member for its figures, once a second while somebody looks at the asker's page; see observability/figures.ts.
+ */
+export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
+  name: 'figures',
+  type: 21,
+  write: writeQuestion,
+  read: readQuestion,
+  answer: answer(writeFigures, readFigures),
+  lane: 'requests',
+  isUrgent: true,
+  mayBeLarge: () => true
+}
+
+/**
+ * A leaving member asks another to keep its figures of the last day, for the cluster's page; see observability/day.ts.
+ */
+export const DAY: Message<Uint8Array, void> = {
+  name: 'day',
+  type: 25,
+  write: (fields, day) => { fields.longBytes(day) },
+  read: fields => new Uint8Array(fields.longBytes()),
+  answer: DONE
+}
+
+/** Tells a member that one which died is not coming back; see observability/member-events.ts. */
+export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
+  name: 'dismiss',
+  type: 30,
+  write: (fields, { name, id }) => { fields.shortText(name).shortText(id) },
+  read: fields => ({ name: fields.shortText(), id: fields.shortText() }),
+  answer: DONE
+}

@@ -1,0 +1,215 @@
+// The requests that remove or replace values, and the one that asks for missed removals.
+
+import {
+  MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES
+} from '../../util/constants.js'
+import { ProtocolViolationError } from '../../api/errors.js'
+import {
+  FieldReader, FieldWriter, HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeTags
+} from '../wire/frames.js'
+import { DIGEST, DONE, readTicket } from './message.js'
+import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
+import type { FrameBody, Message } from './message.js'
+
+/** Asks a member to carry out a removal. It answers when all others have confirmed. */
+export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
+  name: 'remove',
+  type: 2,
+  maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
+  write: (fields, { hop, ticket, removal }) => { writeRemoval(fields.u8(HOPS.indexOf(hop)).f64(ticket), removal) },
+  read: fields => ({ hop: readHop(fields), ...readAnnounced(fields) }),
+  answer: DIGEST,
+  lane: 'requests',
+  subject: ({ removal: { group } }) => ({ group })
+}
+
+export interface Setting { readonly hop: Hop, readonly ticket: Ticket, readonly replacement: Replacement }
+
+/** Asks a member to store a new value, and to carry out the removal of the old one. */
+export const SET: Message<Setting, number> = {
+  name: 'set',
+  type: 10,
+  write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags, format } }) => {
+    if (bytes.byteLength > MAX_VALUE_BYTES) {
+      throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
+    }
+    fields.shortText(format).u8(HOPS.indexOf(hop)).f64(ticket).u32(ttlCode(ttl)).shortText(group).text(key)
+    writeTags(fields, tags)
+    return bytes
+  },
+  // the value's bytes are a view of the frame: copy them to keep them
+  read: fields => {
+    const format = fields.shortText()
+    const hop = readHop(fields)
+    const ticket = readTicket(fields)
+    const ttl = ttlOf(fields.u32())
+    const group = fields.shortText()
+    const key = fields.text()
+    const tags = readTags(fields)
+    return { hop, ticket, replacement: { group, key, bytes: readBytes(fields), ttl, tags, format } }
+  },
+  answer: DIGEST,
+  lane: 'requests',
+  mayBeLarge: ({ replacement }) => replacement.bytes.byteLength > MAX_SMALL_BYTES,
+  withinTags: ({ replacement }, maxTags) => replacement.tags.length > maxTags ? SET_AS_REMOVE : undefined,
+  subject: ({ replacement }) => replacement
+}
+
+/** Only removes the previous value. */
+const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
+  type: REMOVE.type,
+  write: (fields, { hop, ticket, replacement: { group, key } }) =>
+    REMOVE.write(fields, { hop, ticket, removal: { kind: 'keys', group, keys: [key] } })
+}
+
+/** As {@link SET}, but answered as soon as the value is stored. */
+export const STORE: Message<Setting, void> = { ...SET, name: 'store', type: 12, answer: DONE }
+
+/** Tells a member of a removal. It forgets the values and confirms. */
+export const FORGET: Message<Announced, void> = {
+  name: 'forget',
+  type: 4,
+  maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
+  write: (fields, { ticket, removal }) => { writeRemoval(fields.f64(ticket), removal) },
+  read: readAnnounced,
+  answer: DONE,
+  lane: 'removals',
+  reachesGivenUp: true,
+  subject: ({ removal: { group } }) => ({ group })
+}
+
+const asExpiry = <T extends Announced>(announced: T): T => ({
+  ...announced,
+  removal: { ...announced.removal, isExpiry: true }
+})
+
+/** A {@link REMOVE} that makes values stale instead of deleting them. */
+export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, read: fields => asExpiry(REMOVE.read(fields)) }
+
+/**
+ * A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the
+ * keys.
+ */
+export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, read: fields => asExpiry(FORGET.read(fields)) }
+
+/** Picks the request that asks a member to carry out a removal. */
+export function removing (removal: Removal): typeof REMOVE {
+  return isExpiry(removal) ? EXPIRE : REMOVE
+}
+
+/** Picks the request that tells a member of a removal. */
+export function forgetting (removal: Removal): typeof FORGET {
+  return isExpiry(removal) ? FORGET_EXPIRED : FORGET
+}
+
+function isExpiry (removal: Removal): boolean {
+  return removal.kind !== 'all' && removal.isExpiry === true
+}
+
+/** Reading a longer list would take more time than reloading the values that it names. */
+const MAX_MISSED_BYTES = 16 * 1024 * 1024
+
+/** A list that does not fit into a frame, or is longer than a log of removals, is sent as 'all': drop everything. */
+export const MISSED: FrameBody<Announced[] | 'all'> = {
+  type: 133,
+  maxBytes: MAX_MISSED_BYTES,
+  write: (fields, missed) => {
+    if (missed !== 'all' && writeMissed(fields, missed)) return
+    fields.clear().u8(1).u32(0)
+  },
+  read: fields => {
+    const all = fields.u8()
+    const count = fields.u32()
+    if (all > 1 || (all === 1 && count > 0)) {
+      throw new ProtocolViolationError(`missed removals that begin with ${all} and ${count}`)
+    }
+    const missed: Announced[] = []
+    let weight = 0
+    for (let i = 0; i < count; i++) {
+      const announced = readAnnounced(fields)
+      weight += weightOf(announced.removal)
+      if (weight > MAX_LOGGED_REMOVALS) {
+        throw new ProtocolViolationError(`more than ${MAX_LOGGED_REMOVALS} missed removals`)
+      }
+      missed.push(announced)
+    }
+    return all === 1 ? 'all' : missed
+  }
+}
+
+/** A longer absence is sent as this value: the answer is "everything" anyway. */
+const MAX_ELAPSED = 0xffffffff
+
+/** Asks for the removals that this node may have missed while it was out of touch for the given milliseconds. */
+export const CATCH_UP: Message<number, Announced[] | 'all'> = {
+  name: 'catch_up',
+  type: 6,
+  // round up: hearing of a removal twice does no harm
+  write: (fields, elapsed) => { fields.u32(elapsed < MAX_ELAPSED ? Math.max(0, Math.ceil(elapsed)) : MAX_ELAPSED) },
+  read: fields => fields.u32(),
+  answer: MISSED,
+  lane: 'removals',
+  isUrgent: true,
+  reachesGivenUp: true
+}
+
+// ---- removals ----
+
+const HOPS: readonly Hop[] = ['owner', 'forwarded']
+const Kind = { keys: 0, tag: 1, all: 2 } as const
+
+function writeRemoval (fields: FieldWriter, removal: Removal): void {
+  fields.u8(Kind[removal.kind]).shortText(removal.group)
+  if (removal.kind === 'tag') fields.shortText(removal.tag)
+  if (removal.kind !== 'keys') return
+  if (!fitsOneFrame(removal)) {
+    throw new RangeError(`expected 1 to ${MAX_BATCH_KEYS} keys in a removal, got ${removal.keys.length}`)
+  }
+  fields.u16(removal.keys.length)
+  for (const key of removal.keys) fields.text(key)
+}
+
+/** @returns whether the list fits */
+function writeMissed (fields: FieldWriter, missed: readonly Announced[]): boolean {
+  if (missed.length > MAX_LOGGED_REMOVALS) return false
+  fields.u8(0).u32(missed.length)
+  let weight = 0
+  for (const { ticket, removal } of missed) {
+    weight += weightOf(removal)
+    if (weight > MAX_LOGGED_REMOVALS || !fitsOneFrame(removal)) return false
+    writeRemoval(fields.f64(ticket), removal)
+    if (fields.bytes.length > MAX_MISSED_BYTES) return false
+  }
+  return true
+}
+
+function fitsOneFrame (removal: Removal): boolean {
+  return removal.kind !== 'keys' || (removal.keys.length > 0 && removal.keys.length <= MAX_BATCH_KEYS)
+}
+
+/** How many entries a removal counts as in the log: one per key, otherwise one. */
+function weightOf (removal: Removal): number {
+  return removal.kind === 'keys' ? removal.keys.length : 1
+}
+
+function readAnnounced (fields: FieldReader): Announced {
+  return { ticket: readTicket(fields), removal: readRemoval(fields) }
+}
+
+function readRemoval (fields: FieldReader): Removal {
+  const kind = fields.u8()
+  const group = fields.shortText()
+  switch (kind) {
+    case Kind.keys: return { kind: 'keys', group, keys: readKeys(fields) }
+    case Kind.tag: return { kind: 'tag', group, tag: fields.shortText() }
+    case Kind.all: return { kind: 'all', group }
+    default: throw new ProtocolViolationError(`a removal of the unknown kind ${kind}`)
+  }
+}
+
+function readHop (fields: FieldReader): Hop {
+  const code = fields.u8()
+  const hop = HOPS[code]
+  if (hop === undefined) throw new ProtocolViolationError(`a removal with the unknown hop ${code}`)
+  return hop
+}

@@ -1,0 +1,144 @@
+// How a kind of request between members is declared, written and read. The other files of this folder declare the kinds
+// of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
+//
+// To add a kind: 1. declare it; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
+// 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
+
+import { ProtocolViolationError } from '../../api/errors.js'
+import { COPY_LIMIT } from '../wire/frame-writer.js'
+import { FieldReader, FieldWriter, HEAD_BYTES, typeOf } from '../wire/frames.js'
+import type { Lease } from '../../store/lease.js'
+import type { FrameWriter } from '../wire/frame-writer.js'
+import type { Ticket } from '../wire/removal.js'
+
+/** What travels in a frame behind its type and id. */
+export interface FrameBody<T> {
+  readonly type: number
+  /** A longer body is refused. @default as long as a frame may be */
+  readonly maxBytes?: number
+  /**
+   * @returns bytes to send after the fields, or an array of parts that replaces the fields; neither is copied here
+   * @throws RangeError when it does not fit; nothing is sent then
+   */
+  write (fields: FieldWriter, value: T): Uint8Array | readonly Uint8Array[] | undefined | void
+  /** Must read the whole body: leftover bytes end the stream. @throws ProtocolViolationError */
+  read (fields: FieldReader): T
+  /** For answers: receives the lease under which the asker may keep copies. */
+  onLease? (value: T, lease: Lease): void
+}
+
+/** A kind of request. */
+export interface Message<Question, Answer> extends FrameBody<Question> {
+  /** The name in metrics. */
+  readonly name: string
+  readonly answer: FrameBody<Answer>
+  /**
+   * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as
+   * many values as it may must still be able to remove some. @default none: it is answered at once
+   */
+  readonly lane?: 'requests' | 'removals'
+  /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
+  readonly isUrgent?: true
+  /** Sent also to a peer that was given up, for it may be back. */
+  readonly reachesGivenUp?: true
+  /**
+   * The answer to give while this node still asks the peer for missed removals. It has no values, since they may have
+   * been removed.
+   * @default the normal answer
+   */
+  early? (question: Question): Answer
+  /**
+   * Whether the request or its answer may need large packets; see rpc/passage.ts. A removal has to arrive in any case.
+   * @default no
+   */
+  mayBeLarge? (question: Question): boolean
+  /** See Receiver.waits in rpc/port.ts. */
+  readonly waits?: 'briefly'
+  /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
+  withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
+  /** The group and key to name in errors. */
+  subject? (question: Question): { group: string, key?: string }
+}
+
+// ---- answers ----
+
+/** Declares a DONE answer, which carries one number; the two functions convert to and from it. */
+export function done<T> (toNumber: (value: T) => number, of: (code: number) => T): FrameBody<T> {
+  return {
+    type: 131,
+    write: (fields, value) => { fields.u32(toNumber(value) >>> 0) },
+    read: fields => of(fields.u32())
+  }
+}
+
+export const DONE = done<void>(() => 0, () => {})
+/** A DONE whose number is a digest of the members that have confirmed; see digestOf. */
+export const DIGEST = done<number>(digest => digest, digest => digest)
+export const WHETHER = done<boolean>(Number, code => code === 1)
+
+/** Declares an ANSWER, whose fields depend on the request. */
+export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read'], maxBytes?: number): FrameBody<T> {
+  return { type: 134, write, read, ...(maxBytes === undefined ? {} : { maxBytes }) }
+}
+
+// ---- to bytes and back ----
+
+/** {@link writeFrame} reuses this writer, which saves a buffer for each frame. */
+let spareFields = new FieldWriter()
+
+/**
+ * @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is
+ * written then
+ */
+export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBody<T>, value: T): void {
+  const parts = partsOf(content, value, spareFields.clear())
+  // the frame keeps long parts instead of copying them
+  if (parts.reduce((sum, { length }) => sum + length, 0) > COPY_LIMIT) spareFields = new FieldWriter()
+  frames.frame(content.type, id, ...parts)
+}
+
+/**
+ * Serialises the question now, because the memory that it points to may be reused before the message is sent.
+ * @param bytes - its approximate size
+ */
+export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: number): Message<Q, A> {
+  const parts = partsOf(message, question, new FieldWriter(bytes))
+  return { ...message, write: () => parts }
+}
+
+function partsOf<T> (content: FrameBody<T>, value: T, fields: FieldWriter): readonly Uint8Array[] {
+  const rest = content.write(fields, value)
+  if (rest === undefined) return [fields.bytes]
+  return rest instanceof Uint8Array ? [fields.bytes, rest] : rest
+}
+
+/** @throws ProtocolViolationError unless the frame is exactly one body of this type */
+export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
+  const { type, maxBytes = Infinity } = content
+  if (typeOf(frame) !== type) {
+    throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
+  }
+  const bytes = frame.length - HEAD_BYTES
+  if (bytes > maxBytes) {
+    throw new ProtocolViolationError(`a frame of type ${type} with ${bytes} bytes, expected at most ${maxBytes}`)
+  }
+  const fields = new FieldReader(frame, HEAD_BYTES)
+  const value = content.read(fields)
+  fields.end()
+  return value
+}
+
+export function readWhether (fields: FieldReader): boolean {
+  const code = fields.u8()
+  if (code > 1) throw new ProtocolViolationError(`a byte of ${code}, expected 0 or 1`)
+  return code === 1
+}
+
+export function readTicket (fields: FieldReader): Ticket {
+  const ticket = fields.f64()
+  // −0 is a second way to write 0
+  if (!Number.isSafeInteger(ticket) || ticket < 0 || Object.is(ticket, -0)) {
+    throw new ProtocolViolationError(`the ticket ${ticket}, expected a whole number below 2⁵³`)
+  }
+  return ticket
+}
