@@ -21,7 +21,7 @@ import type { GroupcacheOptions, StandaloneGroupcache } from './api/types/groupc
 import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
 
 export { gossipsubSettings } from './transport/gossipsub.js'
-export { groupcache } from './api/groupcache.js'
+export { groupcache } from './api/groupcache-service.js'
 export { stopOnSignals } from './api/stop-on-signals.js'
 export type { Stoppable } from './api/stop-on-signals.js'
 export type { StopOptions } from './api/web-server.js'

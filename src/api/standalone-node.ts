@@ -12,7 +12,7 @@ import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/cons
 import { listenErrorOf } from '../transport/error-texts.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
 import { GonePeers, leftoverTimers, EventLoopHold } from '../transport/leftovers.js'
-import { GroupcacheService } from './groupcache.js'
+import { GroupcacheService } from './groupcache-service.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
 import { tellPublicAddresses } from '../transport/public-addresses.js'
 import { meteredApart } from '../transport/traffic-meters.js'

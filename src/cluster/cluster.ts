@@ -292,7 +292,7 @@ export class Cluster {
   /** This node begins a group, which is among its `groups` already. */
   begin (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     this.core.begin(group)
-    this.tellGroups()
+    this.announceGroups()
     this.#cachesHere?.begin(group, load)
   }
 
@@ -300,11 +300,11 @@ export class Cluster {
   reconfigured (group: string, load?: (...args: never[]) => unknown): void {
     if (load !== undefined) this.#cachesHere?.begin(group, load)
     this.core.roster.groupsDiffer()
-    this.tellGroups()
+    this.announceGroups()
   }
 
   /** Announces this node's groups and their terms, as they are now. */
-  tellGroups (): void {
+  announceGroups (): void {
     const { groups, isStore } = this.#init
     // a store announces no groups, so all members take it to have every group
     if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))

@@ -77,3 +77,14 @@ export function within<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate
     work.then(settle, settle)
   })
 }
+
+/** Runs `task` every `ms` milliseconds, the first time after `ms`. @returns a function that stops it */
+export function every (clock: Clock, ms: number, task: () => void): () => void {
+  const run = (): void => {
+    // set first, so that the task may stop it
+    timer = clock.setTimeout(run, ms)
+    task()
+  }
+  let timer = clock.setTimeout(run, ms)
+  return () => { clock.clearTimeout(timer) }
+}

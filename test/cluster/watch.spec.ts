@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { closeDoors, events, openAt } from '../support/side-doors.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { until } from '../support/until.js'
-import type { GroupcacheService } from '../../src/api/groupcache.js'
+import type { GroupcacheService } from '../../src/api/groupcache-service.js'
 import type { Look } from '../../src/integrations/http-server/watch.js'
 
 afterEach(async () => {

@@ -13,7 +13,7 @@ import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import type { Envelope } from './envelope.js'
 import type { ClientAnswer, Wanted } from './origin-group.js'
 import type { AskOrigin } from './origin.js'
-import type { GroupcacheService } from '../../api/groupcache.js'
+import type { GroupcacheService } from '../../api/groupcache-service.js'
 import type { Group, LoadContext } from '../../api/types/group.js'
 
 export interface DoorEnv { Bindings: HttpBindings }

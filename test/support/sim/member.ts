@@ -1,4 +1,4 @@
-// Assembles a member from the product's parts as src/api/groupcache.ts does, with the simulated network in place of libp2p.
+// Assembles a member from the product's parts as src/api/groupcache-service.ts does, with the simulated network in place of libp2p.
 
 import { DEFAULT_FORMAT } from '../../../src/util/constants.js'
 import {

@@ -1,7 +1,7 @@
 // Starts and stops that come at any time, from the node and from the application.
 
 import { expect } from 'chai'
-import { Lifecycle } from '../../src/api/groupcache.js'
+import { Lifecycle } from '../../src/api/lifecycle.js'
 import { settled } from '../support/fake-clock.js'
 
 /** Each step takes until it is told to be over. */

@@ -1,0 +1,149 @@
+// Creates, reconfigures and closes the groups of a node.
+
+import { makeTag } from '../cluster/group-holders.js'
+import { TermsWatch } from '../cluster/group-terms.js'
+import { storeSettings } from '../cluster/store-groups.js'
+import { CacheGroup } from '../read/cache-group.js'
+import { groupSettings } from '../read/settings.js'
+import { systemClock } from '../util/clock.js'
+import { SIDE_DOOR_GROUPS } from '../util/constants.js'
+import { DuplicateGroupError } from './errors.js'
+import { GroupHandle } from './group-handle.js'
+import { nameOption } from './validation.js'
+import type { Cluster } from '../cluster/cluster.js'
+import type { Groups } from '../cluster/store-groups.js'
+import type { Monitor } from '../observability/monitor.js'
+import type { GroupSettings } from '../read/settings.js'
+import type { NodeMemory } from '../store/node-memory.js'
+import type { KeptValues } from '../transfer/folder/kept-values.js'
+import type { Settings } from './settings.js'
+import type { Group, GroupOptions } from './types/group.js'
+import type { Logger } from '@libp2p/interface'
+
+/** The settings that a store copies from the members that load a group. */
+const ADOPTED = ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'codec'] as const
+
+/** The parts of a node that its groups use. */
+interface NodeParts {
+  settings: Settings
+  groups: Groups<CacheGroup<unknown>>
+  memory: NodeMemory
+  cluster: Cluster
+  monitor: Monitor
+  folder: KeptValues | undefined
+  log: Logger
+}
+
+export class GroupRegistry {
+  readonly #node: NodeParts
+  readonly #terms: TermsWatch
+
+  constructor (node: NodeParts) {
+    const { settings, groups, cluster: { view } } = node
+    this.#node = node
+    this.#terms = new TermsWatch({
+      groups,
+      // a store copies the settings of its groups from the others, so there is nothing to compare
+      others: () => settings.store ? [] : view.others().map(id => ({ id, name: view.get(id)?.displayName ?? id })),
+      termsOf: (member, group) => view.terms(member, group),
+      tagOf: makeTag
+    })
+    if (settings.store) groups.makeOnDemand(name => this.#create(name, storeSettings(view.termsElsewhere(name)), true))
+  }
+
+  /** See Groupcache.group. @param source - the application's function, if the loader only wraps it */
+  open<V> (name: string, options?: GroupOptions<V>, source?: GroupSettings<V>['source']): Group<V> {
+    const { groups, memory } = this.#node
+    nameOption('group name', name)
+    const settings = groupSettings(options ?? {}, SIDE_DOOR_GROUPS.includes(name) ? false : 'light top')
+    if (source !== undefined) settings.source = source
+    const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
+    const existing = groups.get(name) as CacheGroup<V> | undefined
+    if (!isOnlyNamed) {
+      if (existing !== undefined) this.#reconfigure(existing, options, settings)
+      else memory.reserve(name, options.maxBytes === undefined ? undefined : settings.maxBytes)
+    }
+    return this.#handleOf(existing ?? this.#create(name, settings, isOnlyNamed))
+  }
+
+  /** Warns if another member has different settings for a group. */
+  compareSettings (): void {
+    this.#terms.look()
+  }
+
+  /** Call when the groups that other members announce have changed. A store adopts their settings. */
+  onAnnouncement (): void {
+    const { groups, cluster: { view } } = this.#node
+    this.#terms.look()
+    if (!groups.isOfStore) return
+    for (const [name, group] of groups) {
+      const terms = group.isOnlyNamed ? view.termsElsewhere(name) : undefined
+      // a store outlives its applications: while none has the group, the last settings stay
+      if (terms === undefined) continue
+      const settings = storeSettings(terms, group.settings)
+      if (ADOPTED.some(option => settings[option] !== group.settings[option])) group.configure(settings)
+    }
+  }
+
+  /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
+  #create<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
+    const { groups, memory, cluster, monitor, folder, log } = this.#node
+    const group = new CacheGroup<V>({
+      cluster: this.#node.settings.cluster,
+      name,
+      settings,
+      peers: cluster.core.peersOf(name),
+      clock: systemClock,
+      random: Math.random,
+      log,
+      observer: monitor.metrics,
+      memory,
+      onOld: monitor.staleReporter(name),
+      ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: monitor.figures.usage })
+    })
+    group.isOnlyNamed = isOnlyNamed
+    groups.set(name, group as CacheGroup<unknown>)
+    cluster.begin(name, settings.source)
+    this.#terms.look()
+    folder?.restore(name)
+    return group
+  }
+
+  /** @throws DuplicateGroupError */
+  #reconfigure<V> (group: CacheGroup<V>, options: GroupOptions<V>, settings: GroupSettings<V>): void {
+    const { memory, cluster, folder } = this.#node
+    const { name, format, isOnlyNamed: isFirst } = group
+    if (!isFirst && !settings.replace) throw new DuplicateGroupError(name)
+    group.isOnlyNamed = false
+    // options without a loader do not remove an existing loader, and settings that they omit stay
+    const replacesAll = settings.source !== undefined || !group.terms.hasLoader
+    if (options.maxBytes !== undefined) memory.reserve(name, settings.maxBytes)
+    else if (replacesAll) memory.reserve(name)
+    const given = Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)
+    group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
+    cluster.reconfigured(name, isFirst ? settings.source : undefined)
+    if (isFirst && group.format !== format) folder?.restore(name)
+    this.#terms.look()
+  }
+
+  #handleOf<V> (group: CacheGroup<V>): Group<V> {
+    const { groups, memory, cluster } = this.#node
+    return new GroupHandle<V>({
+      group,
+      peers: cluster.core.peersOf(group.name),
+      clock: systemClock,
+      random: Math.random,
+      onClose: () => {
+        if (groups.get(group.name) !== group as unknown) return
+        groups.delete(group.name)
+        memory.reserve(group.name)
+        cluster.announceGroups()
+      },
+      onMake: () => {
+        if (!group.isOnlyNamed || group.makesValues) return
+        group.makesValues = true
+        cluster.announceGroups()
+      }
+    })
+  }
+}

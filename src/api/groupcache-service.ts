@@ -1,0 +1,523 @@
+// The object that an application holds: it assembles a node from its parts, starts and stops them, and implements the
+// public API of the cluster.
+
+import { NotStartedError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { TypedEventEmitter } from 'main-event'
+import { createHash } from 'node:crypto'
+import { uptime } from 'node:os'
+import { resolve } from 'node:path'
+import { inspect } from 'node:util'
+import { thisApplication } from '../cluster/applications.js'
+import { Cluster } from '../cluster/cluster.js'
+import { Sources } from '../cluster/discovery/sources.js'
+import { nextLabel, thisMachine } from '../cluster/machine.js'
+import { Readiness, Search } from '../cluster/readiness.js'
+import { Groups } from '../cluster/store-groups.js'
+import { Monitor } from '../observability/monitor.js'
+import { REMOVE, traced } from '../observability/tracing.js'
+import {
+  warnOfNobodyKeeping,
+  warnOfOtherApplication,
+  warnOfOtherLoader,
+  warnOfRefusal,
+  warnOfTakenName
+} from '../observability/warnings.js'
+import { EVERY_GROUP } from '../rpc/wire/removal.js'
+import { AnyCodec } from '../store/codec/any-codec.js'
+import { NodeMemory } from '../store/node-memory.js'
+import { diskStorage } from '../transfer/folder/disk.js'
+import { valuesOfMember } from '../transfer/folder/of-member.js'
+import { folderKeysOf } from '../transport/cluster-security.js'
+import { abortReason, untilAborted } from '../util/abort-signal.js'
+import { availableMemory } from '../util/available-memory.js'
+import { pause, systemClock } from '../util/clock.js'
+import { SETTLE_PATIENCE } from '../util/constants.js'
+import { outside } from '../util/outside.js'
+import { show } from './errors.js'
+import { checkOptions } from './group-handle.js'
+import { GroupRegistry } from './group-registry.js'
+import { Lifecycle } from './lifecycle.js'
+import { memoize } from './memoize.js'
+import { settingsOf } from './settings.js'
+import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
+import type { WideRemoval } from '../invalidation/removal-memory.js'
+import type { CacheGroup } from '../read/cache-group.js'
+import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
+import type { KeptValues } from '../transfer/folder/kept-values.js'
+import type { Settings } from './settings.js'
+import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
+import type {
+  Groupcache,
+  GroupcacheComponents,
+  GroupcacheEvents,
+  GroupcacheInit,
+  GroupcacheStats
+} from './types/groupcache.js'
+import type { MemoizeOptions, Memoized } from './types/memoize.js'
+import type { PeerId, Startable } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** Share of the available memory that a store uses for values. It does nothing else, so it gets more than others. */
+const STORE_SHARE = 1 / 2
+/** Milliseconds within which a member of weight 0 usually finds a member that keeps values. */
+const KEEPERS_WITHIN = 1_500
+/** Milliseconds between two checks for such a member. */
+const KEEPERS_LOOK = 2
+
+/** @internal */
+export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
+  readonly [Symbol.toStringTag] = 'groupcache'
+  readonly [serviceCapabilities] = ['groupcache']
+  readonly [serviceDependencies]: string[]
+  readonly peerId: PeerId
+  readonly name: string
+  readonly displayName: string
+  readonly cluster: string
+  readonly #components: GroupcacheComponents
+  readonly #settings: Settings
+  readonly #groups = new Groups<CacheGroup<unknown>>()
+  readonly #memory: NodeMemory
+  readonly #monitor: Monitor
+  readonly #cluster: Cluster
+  /** Values that outlive this process, if the option `folder` is set. */
+  readonly #folder: KeptValues | undefined
+  readonly #registry: GroupRegistry
+  readonly #sources: Sources
+  #stopBy = -Infinity
+  #keepersTimer: NodeJS.Timeout | undefined
+  /** How many callers wait in {@link ready} or {@link removeByTag}. */
+  #waiting = 0
+  #isLeaving = false
+
+  readonly #search: Search = new Search(
+    systemClock,
+    () => {
+      this.#readiness.recheck()
+    },
+    warnOfRefusal
+  )
+
+  readonly #readiness = new Readiness(
+    () => this.#cluster.core.names,
+    () => this.members.length,
+    this.#search
+  )
+
+  readonly #lifecycle = new Lifecycle({
+    listen: () => this.#listen(),
+    join: () => this.#join(),
+    leave: () => this.#leave(),
+    end: () => this.#end()
+  })
+
+  /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
+  constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean) {
+    super()
+    const settings = this.#settings = settingsOf(init)
+    const log = components.logger.forComponent('groupcache')
+    const groups = this.#groups
+    this.#components = components
+    this.peerId = components.peerId
+    this.name = settings.name ?? components.peerId.toString()
+    this.displayName = settings.name ?? nextLabel()
+    this.cluster = settings.cluster
+    const available = availableMemory()
+    const memory = this.#memory =
+      new NodeMemory(settings.maxBytes ?? (settings.store ? Math.floor(available * STORE_SHARE) : undefined), available)
+    const monitor = this.#monitor = new Monitor({
+      cache: this,
+      settings,
+      groups,
+      memory,
+      cluster: () => this.#cluster,
+      metrics: components.metrics,
+      log
+    })
+    this[serviceDependencies] =
+      settings.membership === 'manual' ? ['@libp2p/identify'] : ['@libp2p/identify', '@libp2p/pubsub']
+    const application = settings.isNamed ? undefined : thisApplication()
+    this.#cluster = new Cluster({
+      components,
+      cluster: settings.cluster,
+      application,
+      onOtherApplication: other => { warnOfOtherApplication(application, other) },
+      onOtherLoader: warnOfOtherLoader,
+      name: this.name,
+      label: settings.name === undefined ? this.displayName : undefined,
+      weight: settings.weight,
+      zone: settings.zone,
+      isStore: settings.store,
+      onGroups: () => { this.#registry.onAnnouncement() },
+      since: Date.now(),
+      membership: settings.membership,
+      rpcTimeout: settings.rpcTimeout,
+      clock: systemClock,
+      random: Math.random,
+      log,
+      groups,
+      observer: monitor.metrics,
+      emitWarning: monitor.log.warn,
+      figures: question => monitor.figures.tell(question),
+      onDay: day => { monitor.figures.day.take(day) },
+      onDismiss: member => { monitor.figures.events.note('dismiss', member) },
+      mayJoin,
+      onMember: (kind, member) => {
+        const id = member.peerId.toString()
+        // in version 0.1 a removal resolves without any store, so weight 0 does not make such a member harmless
+        this.#folder?.onMember(id, kind, this.#cluster.isOld(id) ? undefined : member.weight)
+        monitor.onMember(kind, member)
+        this.safeDispatchEvent(`member:${kind}`, { detail: member })
+        this.#readiness.recheck()
+      },
+      onNameChecked: taken => {
+        if (taken !== undefined) warnOfTakenName(taken)
+        this.#readiness.recheck()
+      },
+      onHandOver: progress => {
+        monitor.metrics?.handOver(progress)
+        this.safeDispatchEvent('handover:progress', { detail: progress })
+      },
+      onRing: () => {
+        this.#folder?.onRing(this.members)
+        monitor.onRing()
+        this.#registry.compareSettings()
+        this.#lookForKeepers()
+        this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
+      }
+    })
+    const folder = (this.#folder =
+      settings.folder === undefined ? undefined : this.#openFolder(settings.folder, application))
+    this.#registry = new GroupRegistry({ settings, groups, memory, cluster: this.#cluster, monitor, folder, log })
+    const { admission } = this.#cluster
+    this.#sources = new Sources({
+      discovery: settings.discovery,
+      context: {
+        cluster: this.cluster,
+        peerId: this.peerId,
+        log: components.logger.forComponent('groupcache:discovery'),
+        components,
+        addresses: () => this.multiaddrs,
+        follow: asking => this.#search.follow(asking)
+      },
+      finds: {
+        isManual: settings.membership === 'manual',
+        connect: (peer, options) => this.#search.follow(admission.add(peer, { ...options, byUser: false })),
+        isSettled: peer => this.#cluster.known.isSettled(peer),
+        whose: address => this.#cluster.known.whose(address),
+        replace: (peers, keep) => this.#search.follow(admission.replace(peers, keep))
+      },
+      clock: systemClock,
+      random: Math.random
+    })
+  }
+
+  #openFolder (folder: string, application: string | undefined): KeptValues {
+    // caches that stay apart in the network get separate subfolders
+    const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
+    return valuesOfMember({
+      self: this.peerId.toString(),
+      core: this.#cluster.core,
+      groups: this.#groups,
+      storage: diskStorage(resolve(folder, own)),
+      keys: folderKeysOf(this.#components.upgrader),
+      hasSearched: () => this.#search.isOver,
+      awaitsCodec: group => this.#groups.get(group)?.isOnlyNamed === true,
+      moment: () => ({ time: Date.now(), uptime: 1_000 * uptime(), boot: thisMachine() }),
+      clock: systemClock,
+      warn: message => { this.#monitor.log.warn(`folder ${show(folder)}: ${message}`, { code: 'GROUPCACHE_FOLDER' }) }
+    })
+  }
+
+  get multiaddrs (): Multiaddr[] {
+    return this.#lifecycle.isStopped ? [] : this.#components.addressManager.getAddresses()
+  }
+
+  get members (): readonly Member[] {
+    return this.#cluster.view.members
+  }
+
+  group<V> (name: string, options?: GroupOptions<V>): Group<V> {
+    return this.#registry.open(name, options)
+  }
+
+  memoize<Args extends unknown[], V> (
+    name: string, fn: (...args: never[]) => unknown, options?: MemoizeOptions<Args, V>
+  ): Memoized<Args, V> {
+    return memoize(
+      groupOptions => this.#registry.open(name, groupOptions, fn),
+      fn as (...args: unknown[]) => V,
+      options
+    )
+  }
+
+  async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
+    const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
+    checkOptions(options, ['signal'])
+    const { view, coherence } = this.#cluster.core
+    if (!view.isOpen) throw new NotStartedError('the node is not started, or was stopped')
+    this.#waiting++
+    await traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }).finally(() => {
+      this.#waiting--
+    })
+  }
+
+  // ---- members ----
+
+  async addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void> {
+    const signal = signalOption('signal', optionsObject<SignalOptions>('options', options, ['signal']).signal)
+    await this.#cluster.admission.add(peer, signal === undefined ? {} : { signal })
+  }
+
+  async removePeer (peer: string | PeerId | Multiaddr): Promise<void> {
+    this.#cluster.admission.remove(peer)
+  }
+
+  async setPeers (peers: Iterable<string | Multiaddr>): Promise<void> {
+    await this.#cluster.admission.replace(peers)
+  }
+
+  async ready (options: { members: number; ifThere?: boolean | undefined } & SignalOptions): Promise<void> {
+    const known = optionsObject<typeof options>('options', objectOption('options', options), [
+      'members',
+      'ifThere',
+      'signal'
+    ])
+    const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
+    const signal = signalOption('signal', known.signal)
+    const ifThere = booleanOption('ifThere', known.ifThere, false)
+    if (!this.isReadyWith(wanted)) {
+      if (signal?.aborted === true) throw abortReason(signal)
+      if (this.#lifecycle.isStopped) throw new NotStartedError('the node is not started, or was stopped')
+      this.#waiting++
+      try {
+        const waiting = this.#readiness.wait(wanted, signal, ifThere)
+        // the search may be over already
+        this.#readiness.recheck()
+        await waiting
+      } finally {
+        this.#waiting--
+      }
+    }
+    // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
+    // it counts as ready anyway
+    await untilAborted(
+      signal,
+      Promise.all([this.#cluster.core.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
+    ).catch(() => {})
+  }
+
+  async handOver (): Promise<void> {
+    await this.#cluster.handOver(this.#settings.handOver)
+  }
+
+  /** Whether a hand-over of values to their new owners is pending or under way. */
+  get isHandingOver (): boolean {
+    return this.#cluster.core.replicator.isPending
+  }
+
+  /** Whether this node is started. Its addresses do not tell: it may have none. */
+  get isRunning (): boolean {
+    return !this.#lifecycle.isStopped
+  }
+
+  get isStore (): boolean {
+    return this.#groups.isOfStore
+  }
+
+  /**
+   * Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that one.
+   */
+  refusesBytes (group: string): boolean {
+    const codec = this.#groups.get(group)?.settings.codec
+    return codec instanceof AnyCodec && !codec.takes('bytes')
+  }
+
+  /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
+  isReadyWith (members: number): boolean {
+    return !this.#lifecycle.isStopped && this.#readiness.isReady(members)
+  }
+
+  /** Whether a caller waits in `ready` or in a call of a group. */
+  get isCalled (): boolean {
+    return this.#waiting > 0 || [...this.#groups.values()].some(({ isCalled }) => isCalled)
+  }
+
+  /** For tests: makes the cached values and failures older by `ms`. */
+  age (ms: number): void {
+    for (const group of this.#groups.values()) group.age(ms)
+  }
+
+  /** The member that is responsible for a key, in whichever group. */
+  ownerOf (key: string): Member | undefined {
+    const { view } = this.#cluster
+    return view.get(view.owner(key) ?? '')
+  }
+
+  stats (): GroupcacheStats {
+    const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, group.stats()]))
+    const connections = this.members.filter(member => this.#cluster.isConnected(member.peerId)).length
+    return { members: this.members.length, connections, groups }
+  }
+
+  figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
+    return this.#monitor.figuresOf(id, question)
+  }
+
+  /** Records where this member's side door listens, so that the pages of other members can show it. */
+  openDoor (address: string): void {
+    this.#monitor.figures.door = address
+    this.#monitor.figures.events.count++
+  }
+
+  dismiss (member: { name: string, id: string }): void {
+    this.#monitor.dismiss(member)
+  }
+
+  /** The last `most` removals of a tag or of a whole group that this node was told of, the latest first. */
+  wideRemovals (most: number): WideRemoval[] {
+    return this.#cluster.core.coherence.removals.wide(most)
+  }
+
+  /** Runs listeners outside of any caller's async context. */
+  override dispatchEvent (event: Event): boolean {
+    return outside(() => super.dispatchEvent(event))
+  }
+
+  // ---- start and stop: the libp2p node calls these ----
+
+  beforeStart (): void {
+    this.#lifecycle.beforeStart()
+  }
+
+  start (): Promise<void> {
+    return this.#lifecycle.start()
+  }
+
+  afterStart (): Promise<void> {
+    return this.#lifecycle.afterStart()
+  }
+
+  beforeStop (): Promise<void> {
+    return this.#lifecycle.beforeStop()
+  }
+
+  stop (): Promise<void> {
+    return this.#lifecycle.stop()
+  }
+
+  async #listen (): Promise<void> {
+    await this.#folder?.begin()
+    await this.#cluster.start()
+  }
+
+  async #join (): Promise<void> {
+    this.#isLeaving = false
+    this.#monitor.start()
+    // 1. join() waits until the node listens; 2. the node cannot listen, and is stopped; 3. discovery must not start
+    //    any more
+    if (!await this.#cluster.join()) return
+    await this.#sources.start()
+    this.#search.begin(this.#settings.discovery.length > 0)
+    this.#lookForKeepers()
+  }
+
+  /**
+   * In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get
+   * would load a value that the cluster already has.
+   */
+  async metKeepers (): Promise<void> {
+    while (
+      this.#settings.weight === 0 &&
+      !this.#lifecycle.isStopped &&
+      !this.#search.isOver &&
+      !this.#cluster.view.hasKeepers
+    ) {
+      await pause(systemClock, KEEPERS_LOOK)
+    }
+  }
+
+  /**
+   * Warns if all members have weight 0, because they share no values then. Waits first: that is normal for a moment at
+   * a start or a deploy.
+   */
+  #lookForKeepers (): void {
+    clearTimeout(this.#keepersTimer)
+    if (this.#settings.weight > 0 || this.#cluster.view.hasKeepers || this.#isLeaving) return
+    this.#keepersTimer = setTimeout(() => {
+      if (this.#search.isOver) warnOfNobodyKeeping(this.cluster)
+      else this.#lookForKeepers()
+    }, KEEPERS_WITHIN).unref()
+  }
+
+  async #leave (): Promise<void> {
+    this.#stopBy = systemClock.now() + this.#settings.handOver.timeout
+    // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment
+    // only. A node that could not listen restores nothing
+    if (this.#folder !== undefined && this.#cluster.view.isOpen) {
+      await this.#folder.restored(Math.min(SETTLE_PATIENCE, this.#settings.handOver.timeout / 2))
+    }
+    this.#search.stop()
+    this.#isLeaving = true
+    clearTimeout(this.#keepersTimer)
+    await this.#sources.stop()
+    await Promise.all([
+      this.#monitor.leave(),
+      this.#cluster.leave(
+        this.#folder === undefined
+          ? this.#settings.handOver
+          : { ...this.#settings.handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) }
+      )
+    ])
+  }
+
+  async #end (): Promise<void> {
+    this.#readiness.fail(new NotStartedError('the node was stopped'))
+    this.#monitor.figures.stop()
+    const { core: { coherence }, view } = this.#cluster
+    // a process that was frozen may have missed removals, so it must not write its values to the folder
+    const isKept = this.#isLeaving && coherence.fence.isOpen(systemClock.now())
+    const others = view.others()
+    const suspects = others.filter(id => view.get(id)?.state === 'suspect')
+    await this.#cluster.stop()
+    if (isKept) {
+      await this.#folder?.finish(others, { end: this.#stopBy, maxBytes: this.#settings.handOver.maxBytes }, suspects)
+    }
+    this.#memory.clear()
+    for (const group of this.#groups.values()) group.close()
+  }
+
+  /** Goes without a goodbye, and hands over nothing. To be followed by {@link stop}. */
+  protected async abandon (): Promise<void> {
+    if (!this.#lifecycle.abandon()) return
+    this.#isLeaving = false
+    this.#cluster.abandon()
+    for (const group of this.#groups.values()) group.close()
+    await this.#sources.stop()
+  }
+
+  /** How `console.log` shows it. */
+  [inspect.custom] (): string {
+    return `Groupcache { cluster: ${show(this.cluster)}, name: ${show(this.name)}, members: ${this.members.length}, groups: ${[...this.#groups.keys()].map(show).join(', ')} }`
+  }
+
+  /** How a JSON logger shows it. */
+  toJSON (): object {
+    return { cluster: this.cluster, name: this.name, members: this.members.length, groups: [...this.#groups.keys()] }
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.stop()
+  }
+}
+
+/**
+ * Groupcache as a service of a libp2p node that the application already runs. The node needs the
+ * identify service and, unless `membership` is 'manual', gossipsub as `pubsub`, with `gossipsubSettings`.
+ *
+ * @throws InvalidParametersError when an option is wrong
+ */
+export function groupcache (init: GroupcacheInit = {}): (components: GroupcacheComponents) => Groupcache {
+  // checked now, where the mistake was made, and not when the node is built
+  settingsOf(init)
+  return components => new GroupcacheService(components, init)
+}

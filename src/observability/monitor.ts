@@ -1,0 +1,146 @@
+// Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
+
+import { UnsupportedProtocolError } from '@libp2p/interface'
+import { messageOf, show } from '../api/errors.js'
+import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
+import { systemClock } from '../util/clock.js'
+import { NodeFigures } from './figures.js'
+import { NodeMetrics } from './metrics.js'
+import { OperatorLog } from './operator-log.js'
+import type { Member } from '../api/types/group.js'
+import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
+import type { Cluster } from '../cluster/cluster.js'
+import type { CacheGroup } from '../read/cache-group.js'
+import type { OldAnswers } from '../read/source.js'
+import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
+import type { NodeMemory } from '../store/node-memory.js'
+import type { Logger, Metrics } from '@libp2p/interface'
+
+/** Least milliseconds between two warnings that a group serves stale values: a source may fail on and off. */
+const STALE_WARNING_INTERVAL = 60_000
+/** Milliseconds that a leaving member waits for another one to accept its chart history. */
+const HISTORY_TIMEOUT = 1_000
+
+interface Monitored {
+  cache: Pick<Groupcache, 'members' | 'stats' | 'safeDispatchEvent'>
+  settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
+  memory: NodeMemory
+  /** A function, because the cluster is built after its monitor. */
+  cluster: () => Cluster
+  metrics: Metrics | undefined
+  log: Logger
+}
+
+export class Monitor {
+  readonly log: OperatorLog
+  readonly figures: NodeFigures
+  readonly metrics: NodeMetrics | undefined
+  readonly #node: Monitored
+  /** A member that is leaving does not log the others, which often stop with it. */
+  #isLeaving = false
+
+  constructor (node: Monitored) {
+    const { cache, settings, groups, memory, cluster, metrics } = node
+    this.#node = node
+    this.log = new OperatorLog({ ...settings, clock: systemClock })
+    const figures = this.figures = new NodeFigures({
+      groups,
+      memory,
+      members: () => cluster().view.size,
+      clock: systemClock,
+      onGroups: groups => { this.log.groups(groups) }
+    })
+    if (metrics === undefined) return
+    this.metrics = new NodeMetrics({
+      ...settings,
+      metrics,
+      stats: () => cache.stats(),
+      figures: () => figures.groups(),
+      maxBytes: () => memory.maxBytes,
+      members: () => cache.members,
+      missing: () => figures.events.missing,
+      share: () => cluster().view.shares().get(cluster().view.self) ?? 0
+    })
+    figures.usage.waits.onWait = (ms, times) => { this.metrics?.waited(ms, times) }
+  }
+
+  start (): void {
+    this.#isLeaving = false
+    this.figures.start()
+  }
+
+  onMember (kind: 'join' | 'leave' | 'fail', member: Member): void {
+    const { members } = this.#node.cache
+    this.metrics?.event(kind)
+    const replaced = this.figures.events.note(kind, { ...member, id: member.peerId.toString() })
+    if (this.#isLeaving) return
+    this.log.member(kind, member, replaced, members.length, members.filter(({ weight }) => weight > 0).length)
+  }
+
+  onRing (): void {
+    const { view } = this.#node.cluster()
+    this.metrics?.event('ring_change')
+    for (const member of view.members) {
+      const id = member.peerId.toString()
+      const replaced = this.figures.events.onRing(id, view.placeOf(id), member.self)
+      if (replaced !== undefined && !this.#isLeaving) this.log.member('join', member, replaced, view.size)
+    }
+  }
+
+  /** Returns the callback by which a group reports that it serves stale values, or (undefined) fresh ones again. */
+  staleReporter (group: string): (outage: OldAnswers | undefined) => void {
+    let last: OldAnswers | undefined
+    let warnedAt = -Infinity
+    return outage => {
+      const { since, reason } = (outage ?? last) as OldAnswers
+      const isOver = outage === undefined
+      last = outage
+      this.#node.cache.safeDispatchEvent('group:old', { detail: { group, since: new Date(since), reason, isOver } })
+      const now = Date.now()
+      if (!isOver && now - warnedAt >= STALE_WARNING_INTERVAL) {
+        warnedAt = now
+        const text = `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`
+        this.log.tell('warn', 'GROUPCACHE_OLD_VALUES', text, { group })
+      } else if (isOver && warnedAt >= since) {
+        const text = `group ${show(group)} loads new values again, after ${Math.ceil((now - since) / 1_000)} s`
+        this.log.tell('info', 'GROUPCACHE_NEW_VALUES', text, { group })
+      }
+    }
+  }
+
+  /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member runs version 0.1. */
+  async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
+    const { view, core } = this.#node.cluster()
+    if (id === view.self) return this.figures.tell(question)
+    const figures = await core.network.peer(id).call(FIGURES, question)
+    if ('isOld' in figures) throw new UnsupportedProtocolError('the member runs version 0.1')
+    return figures
+  }
+
+  /** Records that a dead member is not expected back, and notifies the others: each counts it as missing. */
+  dismiss (member: { name: string, id: string }): void {
+    const { view, core } = this.#node.cluster()
+    this.figures.events.note('dismiss', member)
+    for (const id of view.others()) {
+      core.network.peer(id).call(DISMISS, member).catch((err: unknown) => {
+        this.#node.log('could not notify %s of a dismissed member - %e', id, err)
+      })
+    }
+  }
+
+  /** Sends this member's chart history to another member. Otherwise a deploy, which replaces all, would lose it. */
+  async leave (): Promise<void> {
+    const { cache, cluster, log } = this.#node
+    const { bytes } = this.figures.day
+    this.#isLeaving = true
+    const receiver = cache.members
+      .filter(({ self, weight, state }) => !self && weight > 0 && state === 'alive')
+      .map(({ peerId }) => cluster().core.network.peer(peerId.toString()))
+      .find(peer => peer.isAsked)
+    if (bytes.length === 0) return
+    await receiver?.call(DAY, bytes, { timeout: HISTORY_TIMEOUT }).catch((err: unknown) => {
+      log('could not hand over the chart history - %e', err)
+    })
+  }
+}
