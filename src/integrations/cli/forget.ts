@@ -1,6 +1,6 @@
 // The command that empties the folder in which values outlive a restart of everything.
 
-import { forgetLeft } from '../../transfer/folder/forget.js'
+import { forgetLeft } from '../internals.js'
 import { CliError } from './command.js'
 import { plain } from './text.js'
 import type { Command } from './command.js'

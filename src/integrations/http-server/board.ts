@@ -4,10 +4,9 @@
 import { performance } from 'node:perf_hooks'
 import { insiderOf, Refusal } from './context.js'
 import { SIDE_DOOR_GROUPS } from '../../util/constants.js'
-import { HotKeys } from '../../read/usage.js'
+import { HotKeys } from '../internals.js'
 import { dropOldest } from '../../util/limits.js'
 import type { Door, DoorContext } from './context.js'
-import type { HotKey } from '../../read/usage.js'
 import type { GroupStats, Member } from '../../api/types/group.js'
 import type { GroupcacheEvents } from '../../api/types/groupcache.js'
 
@@ -62,7 +61,7 @@ export interface Status {
 export interface Snapshot extends Omit<Status, 'members'> {
   members: MemberView[]
   rates: MemberRates
-  hottest: HotKey[]
+  hottest: ReturnType<HotKeys['top']>
   events: ClusterEvent[]
 }
 

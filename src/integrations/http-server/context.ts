@@ -1,10 +1,10 @@
 // What the handlers of the side door share: the groups that they serve, and how they refuse a request.
 
-import { InvalidParametersError, UnsupportedProtocolError } from '@libp2p/interface'
+import { InvalidParametersError } from '@libp2p/interface'
 import { decodeEnvelope, encodeEnvelope, EnvelopeError, envelopeTimes } from './envelope.js'
 import { OriginGroup, howFound } from './origin-group.js'
+import { bytes, internalsOf } from '../internals.js'
 import { relayOf } from './relay.js'
-import { bytes } from '../../store/codec/built-in.js'
 import { MAX_VALUE_BYTES, SIDE_DOOR_GROUPS } from '../../util/constants.js'
 import type { SideDoorGroupSettings, SideDoorSettings } from './options.js'
 import type { HttpBindings } from '@hono/node-server'
@@ -13,7 +13,6 @@ import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import type { Envelope } from './envelope.js'
 import type { ClientAnswer, Wanted } from './origin-group.js'
 import type { AskOrigin } from './origin.js'
-import type { GroupcacheService } from '../../api/groupcache-service.js'
 import type { Group, LoadContext } from '../../api/types/group.js'
 
 export interface DoorEnv { Bindings: HttpBindings }
@@ -30,24 +29,8 @@ export interface Door {
   }
 }
 
-/** The methods that GroupcacheService has beyond its public interface. */
-type Insider = Pick<GroupcacheService,
-  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning' | 'isStore' | 'refusesBytes'>
-
-/** Stands in for those methods if an application passes its own implementation of the cache. */
-const OUTSIDER: Readonly<Insider> = {
-  figuresOf: () => Promise.reject(new UnsupportedProtocolError('the cache tells no figures')),
-  wideRemovals: () => [],
-  ownerOf: () => undefined,
-  dismiss: () => {},
-  openDoor: () => {},
-  isRunning: false,
-  isStore: false,
-  refusesBytes: () => false
-}
-
-export function insiderOf ({ settings: { cache } }: Pick<Door, 'settings'>): Insider {
-  return 'figuresOf' in cache ? cache as unknown as Insider : OUTSIDER
+export function insiderOf ({ settings }: Pick<Door, 'settings'>): ReturnType<typeof internalsOf> {
+  return internalsOf(settings.cache)
 }
 
 /** Whether the member has started, and is not stopping. */

@@ -1,10 +1,9 @@
 // Puts into words whether a cluster is well, which members and groups stand out, and what to do about it. Pure rules:
 // the page and the command line show their results.
 
-import { isTooSmall, loaderTrouble } from '../../observability/troubles.js'
-import { isPresent } from '../../cluster/membership/member-record.js'
+import { isTooSmall, loaderTrouble, isPresent } from '../internals.js'
 import type { Member } from '../../api/types/group.js'
-import type { GroupFacts } from '../../observability/troubles.js'
+import type { GroupFacts } from '../internals.js'
 
 /** 'bad': callers get errors. 'warn': it is worth a look. 'note': good to know. */
 export type Level = 'bad' | 'warn' | 'note'

@@ -2,7 +2,7 @@
 
 import { findingsOfGroup } from './findings.js'
 import type { Finding, GroupTotal } from './findings.js'
-import type { Figures, GroupFigures } from '../../rpc/wire/figures.js'
+import type { Figures, GroupFigures } from '../internals.js'
 
 /** A group's figures, summed over all members. Rates are per second. */
 export interface GroupLook extends GroupTotal {

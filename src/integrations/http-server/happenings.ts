@@ -1,7 +1,7 @@
 // Merges the events that each member saw into one history of the cluster. So all pages say the same, even that of a
 // member that has just started.
 
-import type { News } from '../../rpc/wire/figures.js'
+import type { News } from '../internals.js'
 
 /** Something that happened in the cluster. */
 export interface Mark {

@@ -1,9 +1,8 @@
 // Keeps ten minutes of a cluster's rates: one sample a second since watching began, and before that one per ten
 // seconds, from the members' own notes.
 
-import { NOTHING, Sum, totalOf } from '../../observability/rates.js'
-import type { Rates, Totals } from '../../observability/rates.js'
-import type { Figures, WaitCounts } from '../../rpc/wire/figures.js'
+import { NOTHING, Sum, totalOf } from '../internals.js'
+import type { Rates, Figures } from '../internals.js'
 
 export type HistoryColumns = Record<keyof Rates | 'at', Array<number | null>>
 /** Gets per second, one sample per ten seconds, the oldest first; null = not known. */
@@ -39,7 +38,7 @@ export class History {
     if (this.#curves.has(id)) return
     const curve: Curve = Array<number | null>(STEPS).fill(null)
     this.#curves.set(id, curve)
-    const notes: Array<Totals & { ago: number; cached: number; waits: WaitCounts }> = [
+    const notes = [
       ...figures.past.map(({ unreached, ...note }) => ({ ...note, peerErrors: unreached })),
       { ...totalOf(figures), ago: 0, cached: figures.process.cached, waits: figures.waits }
     ]

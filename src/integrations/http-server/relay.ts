@@ -4,7 +4,7 @@
 //   client ──► this member ──► the owner of the key: joins a request to the origin that is under way, or makes one with
 //   the client's headers ◄── the answer, for this client alone; or: the group has it now
 
-import { bytes } from '../../store/codec/built-in.js'
+import { bytes } from '../internals.js'
 import { MAX_KEY_BYTES, RELAY_GROUP, TURNS_GROUP } from '../../util/constants.js'
 import { ofProcess } from '../../util/of-process.js'
 import type { Fields } from './headers.js'

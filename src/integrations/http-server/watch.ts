@@ -4,9 +4,7 @@
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as pause } from 'node:timers/promises'
-import { MAX_SHOWN } from '../../read/usage.js'
-import { sumOf } from '../../observability/day.js'
-import { totalOf } from '../../observability/rates.js'
+import { MAX_SHOWN, sumOf, totalOf, isPresent } from '../internals.js'
 import { insiderOf, isReady } from './context.js'
 import { findingsOf, LATE, NEW_FOR, placeOf, SILENT_AFTER, SteadyVerdict, verdictOf } from './findings.js'
 import { happenings } from './happenings.js'
@@ -15,7 +13,6 @@ import { holdingsOf } from './holdings.js'
 import { columnsOf, History } from './history.js'
 import { pageOf } from './pages.js'
 import { VARIANTS_TAG } from './origin-group.js'
-import { isPresent } from '../../cluster/membership/member-record.js'
 import type { Board, MemberView, Snapshot } from './board.js'
 import type { Door } from './context.js'
 import type { Finding, MemberFacts, Verdict } from './findings.js'
@@ -23,8 +20,7 @@ import type { GroupLook } from './groups-look.js'
 import type { Mark, Missing, ToldNews } from './happenings.js'
 import type { Holdings } from './holdings.js'
 import type { Curve, HistoryColumns } from './history.js'
-import type { Rates } from '../../observability/rates.js'
-import type { Figures, HeldKey } from '../../rpc/wire/figures.js'
+import type { Rates, Figures } from '../internals.js'
 
 export type { GroupLook } from './groups-look.js'
 export type { Mark } from './happenings.js'
@@ -509,7 +505,7 @@ function medianOf (numbers: readonly number[]): number {
   return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? 0
 }
 
-function isCopy ({ where }: HeldKey): boolean {
+function isCopy ({ where }: { where: string }): boolean {
   return where === 'hot'
 }
 

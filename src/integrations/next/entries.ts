@@ -11,7 +11,7 @@ import { serialize } from 'node:v8'
 import { systemClock, within } from '../../util/clock.js'
 import { messageOf, warningOf } from '../../api/errors.js'
 import type { Timer } from '../../util/clock.js'
-import type { GroupHandle } from '../../api/group-handle.js'
+import type { GroupInternals } from '../internals.js'
 import type { Claim, Group, Member } from '../../api/types/group.js'
 import type { Groupcache, GroupcacheInit } from '../../api/types/groupcache.js'
 
@@ -369,7 +369,7 @@ const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
 
 export class Revalidations {
   readonly #cache: Groupcache
-  readonly #group: GroupHandle<TagAnswer>
+  readonly #group: GroupInternals<TagAnswer>
   /** The tags, in the order in which they were noted. */
   readonly #tags = new Map<string, Noted>()
   /** The latest revalidation time of any tag that was dropped. All entries made up to then count as expired. */
@@ -392,7 +392,7 @@ export class Revalidations {
   /** Revalidations that have just begun: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #begun = new Map<string, Promise<void>>()
   /**
-   * The value of {@link GroupHandle.lapses} at which this process last asked the others, and the promise of that
+   * The value of {@link GroupInternals.lapses} at which this process last asked the others, and the promise of that
    * catch-up.
    */
   #catchUp = { lapses: 0, done: Promise.resolve() }
@@ -407,7 +407,7 @@ export class Revalidations {
         setTtl(0)
         return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as TagQuestion)
       }
-    }) as GroupHandle<TagAnswer>
+    }) as unknown as GroupInternals<TagAnswer>
     cache.addEventListener('ring:change', () => {
       void this.#learnOrWarn()
     })
