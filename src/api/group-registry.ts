@@ -10,6 +10,7 @@ import { SIDE_DOOR_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from './errors.js'
 import { GroupHandle } from './group-handle.js'
 import { nameOption } from './validation.js'
+import { RingPeers } from '../cluster/ring-peers.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Groups } from '../cluster/store-groups.js'
 import type { Monitor } from '../observability/monitor.js'
@@ -92,7 +93,7 @@ export class GroupRegistry {
       cluster: this.#node.settings.cluster,
       name,
       settings,
-      peers: cluster.core.peersOf(name),
+      peers: new RingPeers(cluster.core, name),
       clock: systemClock,
       random: Math.random,
       log,
@@ -130,7 +131,7 @@ export class GroupRegistry {
     const { groups, memory, cluster } = this.#node
     return new GroupHandle<V>({
       group,
-      peers: cluster.core.peersOf(group.name),
+      peers: new RingPeers(cluster.core, group.name),
       clock: systemClock,
       random: Math.random,
       onClose: () => {

@@ -3,38 +3,30 @@
 
 import { Coherence } from '../invalidation/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../api/errors.js'
-import { SERVE } from '../observability/tracing.js'
-import { nothingFound } from '../rpc/wire/found-values.js'
 import { Answerers, servedBy } from '../rpc/responder.js'
 import { Network } from '../rpc/network.js'
-import { stringsOf } from '../store/ascii-keys.js'
-import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
-import { CLAIM, GET_MANY, HOW_OLD, KEYS, SETTLE, TAKE_MANY, WAITS } from '../rpc/messages/read.js'
-import { COPY, ESTABLISHED, GIVE, HEIR, HELD, SUCCEED } from '../rpc/messages/transfer.js'
 import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
 import { areClientOnly } from './membership/member-record.js'
+import { handleReads } from '../read/handlers.js'
+import { handleTransfers } from '../transfer/handlers.js'
 import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './readiness.js'
 import { Replicator } from '../transfer/replicator.js'
 import { Roster } from './roster.js'
 import { Succession } from '../transfer/succession.js'
-import { pause, within } from '../util/clock.js'
-import { LEASE, LEAVE_TIMEOUT, MAX_ASKED, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
-import type { FormerOwner, GroupTerms, Peers } from '../read/peers.js'
+import { pause } from '../util/clock.js'
+import { LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
 import type { Member } from '../api/types/group.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { Probed } from '../rpc/messages/cluster.js'
 import type { NetworkInit } from '../rpc/network.js'
-import type { HandOverLimits } from '../transfer/replicator.js'
 import type { NameCheckInit } from './readiness.js'
 import type { RosterInit } from './roster.js'
 import type { SuccessionInit } from '../transfer/succession.js'
 import type { View } from './view.js'
-import type { Clock } from '../util/clock.js'
 import type { Membership } from './membership/membership.js'
-import type { Removal, Replacement } from '../rpc/wire/removal.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
 /** Milliseconds between two checks whether this node has received the values of its keys. */
@@ -103,6 +95,9 @@ export class RingCore {
       }
     })
     const { view } = this.roster
+    const answerers = new Answerers(
+      servedBy(groups, view.denied, (member, group) => { this.roster.affirm(member, group) })
+    )
     this.network = new Network({
       ...init.network,
       clock,
@@ -111,7 +106,7 @@ export class RingCore {
       others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
       isWelcome: id => !this.roster.isExcluded(id),
       observer: init.observer,
-      answers: this.#answers(),
+      answers: answerers,
       onPeer: id => this.coherence.onPeer(id)
     })
     this.coherence = new Coherence({
@@ -144,77 +139,33 @@ export class RingCore {
     })
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
     this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
+
+    this.#handleClusterRequests(answerers)
+    this.coherence.handleRequests(answerers)
+    handleReads(answerers, name => this.#group(name))
+    handleTransfers(answerers, { view, groups, keeper: this.keeper, succession: this.succession })
   }
 
-  /** What this node does for other members, by the kind of their request. */
-  #answers (): Answerers {
-    const { groups } = this.#init
-    const { roster } = this
-    return (
-      new Answerers(
-        servedBy(groups, roster.view.denied, (member, group) => {
-          roster.affirm(member, group)
-        })
-      )
-        .on(REMOVE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
-        .on(SET, (_peer, { ticket, replacement, hop }) => this.coherence.serveSet(ticket, replacement, hop))
-        .on(STORE, (_peer, { ticket, replacement, hop }) => this.coherence.serveStore(ticket, replacement, hop))
-        .on(FORGET, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
-        .on(EXPIRE, (_peer, { ticket, removal, hop }) => this.coherence.coordinator.remove(ticket, removal, hop))
-        .on(FORGET_EXPIRED, (peer, { ticket, removal }) => this.coherence.coordinator.forget(peer, ticket, removal))
-        // where answers are traced, each key has a trace of its own
-        .on(GET_MANY, (_peer, { group, keys }) =>
-          SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).serveMany(keys)
-        )
-        .on(TAKE_MANY, (_peer, { group, keys }) =>
-          SERVE.start.hasSubscribers ? nothingFound(keys.length) : this.#group(group).handMany(stringsOf(keys))
-        )
-        .on(CLAIM, (peer, { group, key, number }, stream) => this.#group(group).grant(key, peer, stream, number))
-        .on(HOW_OLD, (_peer, { group, key }) => this.#group(group).howOld(key))
-        .on(WAITS, (_peer, { group, key }) => this.#group(group).waitsOf(key))
-        .on(KEYS, (_peer, { group, prefix, from }) => this.#group(group).memory.keysFrom(from, prefix))
-        .on(SETTLE, (peer, { group, id, made }) => this.#group(group).settle(id, peer, made))
-        .on(CATCH_UP, (_peer, elapsed) => this.coherence.serveCatchUp(elapsed))
-        .on(COPY, (peer, copies) => this.keeper.take(peer, copies, false))
-        .on(GIVE, (peer, copies) => {
-          this.#checkMember(peer)
-          return this.keeper.take(peer, copies, true)
-        })
-        .on(HELD, (peer, { group, ring, most }) =>
-          groups.has(group) ? this.#group(group).heldFor(peer, ring, most) : []
-        )
-        .on(PROBE, (_peer, member) => this.#probe(member))
-        .on(ESTABLISHED, (_peer, application) => this.succession.ageFor(application))
-        .on(HEIR, (peer, weight) => {
-          this.#checkMember(peer)
-          return this.succession.inherit(peer, weight)
-        })
-        .on(SUCCEED, (peer, place) => {
-          this.#checkMember(peer)
-          return this.succession.succeed(peer, place)
-        })
-        .on(FIGURES, (_peer, question) => {
-          if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
-          return this.#init.figures(question)
-        })
-        .on(DAY, (peer, day) => {
-          this.#checkMember(peer)
-          this.#init.onDay?.(day)
-        })
-        .on(DISMISS, (peer, member) => {
-          this.#checkMember(peer)
-          this.#init.onDismiss?.(member)
-        })
-    )
+  /** Registers the handlers of the requests that concern the cluster as a whole. */
+  #handleClusterRequests (answerers: Answerers): void {
+    answerers
+      .on(PROBE, (_peer, member) => this.#probe(member))
+      .on(FIGURES, (_peer, question) => {
+        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
+        return this.#init.figures(question)
+      })
+      .on(DAY, (peer, day) => {
+        this.view.checkMember(peer)
+        this.#init.onDay?.(day)
+      })
+      .on(DISMISS, (peer, member) => {
+        this.view.checkMember(peer)
+        this.#init.onDismiss?.(member)
+      })
   }
 
   get view (): View {
     return this.roster.view
-  }
-
-  /** The cluster as one of this node's groups sees it. */
-  peersOf (group: string): Peers {
-    return new RingPeers(this, group)
   }
 
   /**
@@ -262,7 +213,7 @@ export class RingCore {
     const lease = keepsNothing ? 'none' : 'held'
     if (!this.view.isOpen || membership.take === undefined || membership.self.lease === lease) return
     fence.leasedFrom = Infinity
-    if (keepsNothing) for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
+    if (keepsNothing) for (const [group, holder] of groups) holder.invalidate({ kind: 'all', group })
     await membership.take({ ...membership.self, lease })
     if (membership.self.lease === 'held') fence.leasedFrom = clock.now() + LEASE
   }
@@ -324,10 +275,6 @@ export class RingCore {
     this.#returned(TAKE_OVER_WINDOW)
   }
 
-  #checkMember (id: string): void {
-    if (this.view.get(id) === undefined) throw new PeerUnreachableError(id, 'it is no member')
-  }
-
   #onGone (id: string): void {
     // the member may hold claims even if it owned no keys
     for (const { claims } of this.#init.groups.values()) claims.endOfAbsent()
@@ -362,205 +309,5 @@ export class RingCore {
     const group = this.#init.groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
     return group
-  }
-}
-
-// How a member leaves. If it has an heir, a member that will take its place, it sends the heir its values first, so
-// that no get waits for a process that has just started. Then the member says that it owns nothing any more, and hands
-// over what is left while it goes on answering. Then it says goodbye.
-
-export interface Departing {
-  membership: Membership
-  core: RingCore
-  clock: Clock
-}
-
-/**
- * The heir's share of the hand-over's time: if the heir hangs, the rest is left to send the other members the most
- * recently used values.
- */
-const HEIR_SHARE = 3 / 4
-
-/**
- * Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it.
- */
-export async function handOver (
-  { membership, core: { succession, replicator }, clock }: Departing,
-  limits: HandOverLimits
-): Promise<void> {
-  const end = clock.now() + limits.timeout
-  const heir = await within(clock, LEAVE_TIMEOUT, succession.findHeir(), () => undefined)
-  if (heir !== undefined && limits.timeout > 0) {
-    await replicator.bequeath(heir, { ...limits, timeout: HEIR_SHARE * limits.timeout })
-  }
-  await succession.handOn(heir)
-  if (limits.timeout === 0 || !replicator.hasSomething) return
-  await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
-  membership.withdraw()
-  await replicator.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
-}
-
-/**
- * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value
- * of another owner. Otherwise: 1. it says goodbye; 2. an owner loses their connection, and takes that for its end; 3.
- * the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
- */
-export async function sayGoodbye ({
-  membership,
-  core,
-  clock
-}: {
-  membership: Membership
-  core: RingCore
-  clock: Clock
-}): Promise<void> {
-  core.coherence.fence.leasedFrom = Infinity
-  await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
-}
-
-// A group's access to the cluster: the ring, past rings, other members, and cluster-wide removals.
-
-class RingPeers implements Peers {
-  readonly self: string
-  readonly network: Network
-  readonly fence: Peers['fence']
-  readonly #core: RingCore
-  readonly #view: View
-  readonly #group: string
-
-  constructor (core: RingCore, group: string) {
-    this.#core = core
-    this.#view = core.view
-    this.#group = group
-    this.self = core.view.self
-    this.network = core.network
-    this.fence = core.coherence.fence
-  }
-
-  get isOpen (): boolean {
-    return this.#view.isOpen
-  }
-
-  get members (): readonly string[] {
-    return this.#view.ids
-  }
-
-  /** @throws PeerUnreachableError when it has left */
-  member (id: string): Member {
-    const member = this.#view.get(id)
-    if (member === undefined) throw new PeerUnreachableError(id, 'it is no member any more')
-    return member
-  }
-
-  owner (key: string): string | undefined {
-    return this.#view.owner(key, this.#group)
-  }
-
-  ownerAt (place: number): string | undefined {
-    return this.#view.ownerAt(place, this.#group)
-  }
-
-  heirs (): ReadonlyMap<string, string> {
-    return this.#view.heirs(this.#group)
-  }
-
-  isOwner (key: string): boolean {
-    return this.#view.owner(key, this.#group) === this.self
-  }
-
-  successor (key: string): string | undefined {
-    return this.#view.successor(key, this.#group)
-  }
-
-  second (key: string): string | undefined {
-    return this.#view.placement(key, 2, this.#group)[1]
-  }
-
-  loadedUnder (key: string): GroupTerms | undefined {
-    return this.#view.loadedUnder(key, this.#group)
-  }
-
-  get mayLoad (): readonly string[] {
-    return this.#view.mayLoad(this.#group)
-  }
-
-  loaders (asker?: string): readonly string[] {
-    return this.#view.loaders(this.#group, asker)
-  }
-
-  after (key: string, member: string): string | undefined {
-    const order = this.#view.owners(key, MAX_ASKED + 1, this.#group)
-    return order[order.indexOf(member) + 1]
-  }
-
-  lacksGroup (member: string): void {
-    this.#core.roster.deny(member, this.#group)
-  }
-
-  lacksLoader (member: string): boolean {
-    if (this.#view.isSilent(member)) return false
-    this.#core.roster.rest(member, this.#group)
-    return true
-  }
-
-  get mark (): number {
-    return this.#core.roster.past.markOf(this.#group)
-  }
-
-  hasLeft (id: string): boolean {
-    return !this.#view.has(id) && !this.#core.roster.isExcluded(id)
-  }
-
-  get hasChanged (): boolean {
-    return this.#core.roster.past.isRecent
-  }
-
-  formerOwners (key: string): readonly FormerOwner[] {
-    return this.#core.roster.past.formerOwners(key, this.#group)
-  }
-
-  formerOwner (key: string, id: string): FormerOwner {
-    return this.#core.roster.past.formerOwner(key, id, this.#group)
-  }
-
-  takeOverCheck (
-    { id, since }: FormerOwner,
-    group: string,
-    key: string,
-    timeout: number,
-    tags?: readonly string[]
-  ): ReturnType<Peers['takeOverCheck']> {
-    const { coherence } = this.#core
-    coherence.catchUp.onTakeOver()
-    return coherence.takeOverCheck.of(id, group, key, since, timeout, tags)
-  }
-
-  hearAll (): Promise<boolean> {
-    return this.#core.keeper.hearAll()
-  }
-
-  isTold (key: string, since: number): boolean {
-    const { network, view } = this.#core
-    // if the owner is gone for certain, its successor handles removals
-    const id = view.owners(key, MAX_ASKED, this.#group).find(id => id === this.self || !network.peer(id).isGone)
-    if (id === undefined || id === this.self) return id === this.self
-    const { lease } = network.peer(id)
-    return lease !== undefined && lease.since <= since
-  }
-
-  stored (key: string): void {
-    this.#core.replicator.stored(this.#group, key)
-  }
-
-  copied (key: string): Promise<void> | undefined {
-    return this.#core.replicator.copied(this.#group, key)
-  }
-
-  remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    return this.#core.coherence.remove(removal, signal)
-  }
-
-  set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
-    return this.#core.coherence.set(replacement, wait, signal)
   }
 }

@@ -8,7 +8,7 @@ import { forgetting } from '../rpc/messages/invalidation.js'
 import type { Clock } from '../util/clock.js'
 import type { Removal, Ticket } from '../rpc/wire/removal.js'
 import type { Others } from '../rpc/port.js'
-import type { Ring } from './network.js'
+import type { Ring } from './ports.js'
 import type { Logger } from '@libp2p/interface'
 
 /** Milliseconds to wait before telling a member again after a failed attempt. */

@@ -17,7 +17,7 @@ import { PING } from '../rpc/messages/cluster.js'
 import type { Clock } from '../util/clock.js'
 import type { Announced } from '../rpc/wire/removal.js'
 import type { Others } from '../rpc/port.js'
-import type { Forgetful, Ring } from './network.js'
+import type { InvalidatedGroup, Ring } from './ports.js'
 import type { RecentRemovals } from './removal-memory.js'
 import type { Logger } from '@libp2p/interface'
 
@@ -33,7 +33,7 @@ const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
 
 export interface CatchUpInit {
   network: Pick<Others, 'peer' | 'endLeases'>
-  groups: ReadonlyMap<string, Forgetful>
+  groups: ReadonlyMap<string, InvalidatedGroup>
   recent: RecentRemovals
   /** Peer ids of the members, and of the peers that members name as present but that have not spoken yet. */
   named: () => readonly string[]
@@ -238,7 +238,7 @@ export class CatchUp {
     const { groups, network, log } = this.#init
     log('dropping everything: too much was missed')
     this.drops++
-    for (const [group, holder] of groups) holder.forget({ kind: 'all', group })
+    for (const [group, holder] of groups) holder.invalidate({ kind: 'all', group })
     // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }

@@ -14,13 +14,14 @@ import { RecentRemovals, RemovalLog } from './removal-memory.js'
 import { Remover } from './remover.js'
 import { ReadFence } from './read-fence.js'
 import { TakeOverCheck } from '../transfer/take-over-check.js'
-import { CATCH_UP } from '../rpc/messages/invalidation.js'
+import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
+import type { Answerers } from '../rpc/responder.js'
 import type { Others } from '../rpc/port.js'
 import type { CoordinatorInit } from './coordinator.js'
-import type { Forgetful, Ring } from './network.js'
+import type { InvalidatedGroup, Ring } from './ports.js'
 import type { RemoverInit } from './remover.js'
 
 /** Milliseconds to wait before asking members again that have not told this node what it missed. */
@@ -35,9 +36,9 @@ export interface CoherenceInit
   extends Pick<CoordinatorInit, 'ownedLately'>, Pick<RemoverInit, 'lacksLease' | 'hasOldMembers'> {
   ring: Ring
   network: Others
-  groups: ReadonlyMap<string, Forgetful>
+  groups: ReadonlyMap<string, InvalidatedGroup>
   /** @throws GroupNotFoundError */
-  group: (name: string) => Forgetful
+  group: (name: string) => InvalidatedGroup
   clock: Clock
   /** From 0 to 1, as Math.random. */
   random: () => number
@@ -150,6 +151,19 @@ export class Coherence {
   }
 
   // ---- for other members ----
+
+  /** Registers the handlers of removals, sets and catch-ups. */
+  handleRequests (answerers: Answerers): void {
+    const { coordinator } = this
+    answerers
+      .on(REMOVE, (_peer, { ticket, removal, hop }) => coordinator.remove(ticket, removal, hop))
+      .on(SET, (_peer, { ticket, replacement, hop }) => this.serveSet(ticket, replacement, hop))
+      .on(STORE, (_peer, { ticket, replacement, hop }) => this.serveStore(ticket, replacement, hop))
+      .on(FORGET, (peer, { ticket, removal }) => coordinator.forget(peer, ticket, removal))
+      .on(EXPIRE, (_peer, { ticket, removal, hop }) => coordinator.remove(ticket, removal, hop))
+      .on(FORGET_EXPIRED, (peer, { ticket, removal }) => coordinator.forget(peer, ticket, removal))
+      .on(CATCH_UP, (_peer, elapsed) => this.serveCatchUp(elapsed))
+  }
 
   async serveSet (ticket: Ticket, replacement: Replacement, hop: Hop): Promise<number> {
     return this.#unlessOverdue(ticket, replacement, hop, () => this.coordinator.set(ticket, replacement, hop))

@@ -20,7 +20,7 @@ import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/r
 import type { Announcer } from './announcer.js'
 import type { TakeOverCheck } from '../transfer/take-over-check.js'
 import type { Others } from '../rpc/port.js'
-import type { Forgetful, Ring, Told } from './network.js'
+import type { InvalidatedGroup, Ring, Told } from './ports.js'
 import type { RemovalPart, RecentRemovals, RemovalLog } from './removal-memory.js'
 
 /** A member that hears of this many removals at once asks the others what they have heard before it tells them. */
@@ -34,12 +34,12 @@ export interface CoordinatorInit {
   announcer: Announcer
   removals: RemovalLog
   recent: RecentRemovals
-  groups: ReadonlyMap<string, Forgetful>
+  groups: ReadonlyMap<string, InvalidatedGroup>
   /** Whether this node owned any of the keys until less than a lease ago. */
   ownedLately: (keys: readonly string[], group: string) => boolean
   clock: Clock
   /** @throws GroupNotFoundError */
-  group: (name: string) => Forgetful
+  group: (name: string) => InvalidatedGroup
 }
 
 export class Coordinator {
@@ -74,7 +74,7 @@ export class Coordinator {
 
   /** Drops what this member holds of the removed values. It neither logs the removal nor notifies anybody. */
   drop (removal: Removal): void {
-    for (const group of this.#groupsOf(removal)) this.#init.groups.get(group)?.forget(removal)
+    for (const group of this.#groupsOf(removal)) this.#init.groups.get(group)?.invalidate(removal)
   }
 
   #groupsOf ({ group }: Removal): string[] {
@@ -111,9 +111,9 @@ export class Coordinator {
     return this.#once(ticket, this.#coordinate(ticket, removal, () => {
       // 1. the owner tells this member, which forgets; 2. the owner dies, and this member begins to load; 3. this
       //    member is to store the value in the owner's place
-      if (this.#tickets.has(ticket)) holder.forget(removal)
+      if (this.#tickets.has(ticket)) holder.invalidate(removal)
       holder.store(replacement)
-      const copying = holder.copied(key)?.finally(() => { this.#copying.delete(ticket) })
+      const copying = holder.replicated(key)?.finally(() => { this.#copying.delete(ticket) })
       if (copying !== undefined) this.#copying.set(ticket, copying)
       return copying
     }), 'replacement')
@@ -301,7 +301,7 @@ export class Coordinator {
       // 1. this member forgets, and tells B; 2. B is the owner, and gives it a copy before it has heard; 3. B tells
       //    everybody but this member
       const isOfOther = (key: string): boolean => ![ring.self, from].includes(ring.owner(key, removal.group))
-      if (removal.kind === 'keys' && removal.keys.some(isOfOther)) groups.get(removal.group)?.forgetCopies(removal)
+      if (removal.kind === 'keys' && removal.keys.some(isOfOther)) groups.get(removal.group)?.invalidateCopies(removal)
     }
   }
 
@@ -318,7 +318,7 @@ export class Coordinator {
     if (this.#tickets.has(ticket)) {
       // 1. this member forgets; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner forgets, and
       //    tells it. Values loaded or set here since step 1 stay
-      if (removal.group !== EVERY_GROUP) groups.get(removal.group)?.forgetCopies(removal)
+      if (removal.group !== EVERY_GROUP) groups.get(removal.group)?.invalidateCopies(removal)
       // a loader here may have built a value of another group from such a copy
       else this.drop(removal)
       return

@@ -16,7 +16,7 @@ import type { Coordinator } from './coordinator.js'
 import type { Others } from '../rpc/port.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Setting } from '../rpc/messages/invalidation.js'
-import type { Ring } from './network.js'
+import type { Ring } from './ports.js'
 import type { Logger } from '@libp2p/interface'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */

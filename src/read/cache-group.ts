@@ -63,7 +63,7 @@ import type { Make } from './local-loader.js'
 import type { GroupTerms, Peers } from './peers.js'
 import type { GroupSettings } from './settings.js'
 import type { OldAnswers } from './source.js'
-import type { Forgetful } from '../invalidation/network.js'
+import type { InvalidatedGroup } from '../invalidation/ports.js'
 
 export interface CacheGroupInit<V> {
   /** The cluster's name. */
@@ -141,7 +141,7 @@ class WaitForFlight implements Wait {
   }
 }
 
-export class CacheGroup<V> implements Forgetful {
+export class CacheGroup<V> implements InvalidatedGroup {
   readonly name: string
   readonly encoder: Encoder<V>
   readonly settings: GroupSettings<V>
@@ -881,7 +881,7 @@ export class CacheGroup<V> implements Forgetful {
     return this.claims.settle(id, holder, made)
   }
 
-  forget (removal: Removal): void {
+  invalidate (removal: Removal): void {
     this.#loads.forgetFailures(removal)
     this.claims.forget(removal)
     forget(removal, this.#cache, [
@@ -902,7 +902,7 @@ export class CacheGroup<V> implements Forgetful {
     return this.#counts.serverGets > 0 || this.hasCopies
   }
 
-  forgetCopies (removal: Removal): void {
+  invalidateCopies (removal: Removal): void {
     forget(removal, this.#cache.copies, [this.#gets])
   }
 
@@ -947,7 +947,7 @@ export class CacheGroup<V> implements Forgetful {
     return this.encoder.format
   }
 
-  copied (key: string): Promise<void> | undefined {
+  replicated (key: string): Promise<void> | undefined {
     return this.hasCopies ? this.#peers.copied(key) : undefined
   }
 

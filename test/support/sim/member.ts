@@ -1,13 +1,19 @@
 // Assembles a member from the product's parts as src/api/groupcache-service.ts does, with the simulated network in place of libp2p.
 
 import { DEFAULT_FORMAT } from '../../../src/util/constants.js'
-import {
-  CacheGroup, GroupHandle, Membership, RingCore, groupSettings, tellGroups, valuesOfMember
-} from './internals.js'
+import { CacheGroup } from '../../../src/read/cache-group.js'
+import { GroupHandle } from '../../../src/api/group-handle.js'
+import { Membership } from '../../../src/cluster/membership/membership.js'
+import { RingCore } from '../../../src/cluster/ring-core.js'
+import { RingPeers } from '../../../src/cluster/ring-peers.js'
+import { groupSettings } from '../../../src/read/settings.js'
+import { tellGroups } from '../../../src/cluster/group-holders.js'
+import { valuesOfMember } from '../../../src/transfer/folder/of-member.js'
 import { peerIdOf } from './sim-transport.js'
 import type { GroupOptions } from '../../../src/api/types/group.js'
 import type { HandOverProgress, Timing } from '../../../src/api/types/groupcache.js'
-import type { KeptValues, MemberRecord } from './internals.js'
+import type { KeptValues } from '../../../src/transfer/folder/kept-values.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { SimMachine } from './sim-machine.js'
 import type { SimNode } from './sim-node.js'
 import type { Logger } from '@libp2p/interface'
@@ -93,7 +99,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     warn: init.warn
   })
   const addGroup: Member['addGroup'] = (name, options) => {
-    const shared = { peers: core.peersOf(name), clock, random }
+    const shared = { peers: new RingPeers(core, name), clock, random }
     const cacheGroup = new CacheGroup({ ...shared, name, settings: groupSettings(options), log })
     groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle({ ...shared, group: cacheGroup }) }

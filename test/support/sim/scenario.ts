@@ -5,7 +5,7 @@ import { TIMINGS } from '../../../src/cluster/membership/detector.js'
 import { seeded } from '../seeds.js'
 import { Database, TAG } from './database.js'
 import { IDS } from './ids.js'
-import { EVERY_GROUP } from './internals.js'
+import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
@@ -341,4 +341,13 @@ export class Process {
     }
     return node
   }
+}
+
+/** Takes one safeguard out of the product. */
+export interface Mutation {
+  name: string
+  /** Fails without the safeguard. */
+  scenario: Scenario
+  /** @returns what undoes it */
+  apply: () => () => void
 }

@@ -1,12 +1,17 @@
 // One process: a real member but for libp2p, in whose place is the simulated network.
 
-import { CacheGroup, handOver, sayGoodbye } from './internals.js'
+import { CacheGroup } from '../../../src/read/cache-group.js'
+import { handOver, sayGoodbye } from '../../../src/transfer/leave.js'
 import { announceGroup, createMember } from './member.js'
 import { SimClock } from './sim-clock.js'
 import { SimTransport } from './sim-transport.js'
 import type { Group, GroupOptions } from '../../../src/api/types/group.js'
 import type { Timing } from '../../../src/api/types/groupcache.js'
-import type { GroupHandle, KeptValues, MemberRecord, Membership, RingCore } from './internals.js'
+import type { GroupHandle } from '../../../src/api/group-handle.js'
+import type { KeptValues } from '../../../src/transfer/folder/kept-values.js'
+import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { Membership } from '../../../src/cluster/membership/membership.js'
+import type { RingCore } from '../../../src/cluster/ring-core.js'
 import type { Member } from './member.js'
 import type { Cause, Host } from './sim-clock.js'
 import type { ConnectionEnd } from './sim-connection.js'
@@ -135,10 +140,10 @@ export class SimNode implements Host {
     const { cacheGroup, group } = member.addGroup('g', groupOptions)
     this.cacheGroup = cacheGroup
     this.group = group
-    cacheGroup.forget = removal => {
+    cacheGroup.invalidate = removal => {
       for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#forgotAt.set(key, network.scheduler.now)
       // as it is now: a mutation may have taken its place
-      CacheGroup.prototype.forget.call(cacheGroup, removal)
+      CacheGroup.prototype.invalidate.call(cacheGroup, removal)
     }
   }
 

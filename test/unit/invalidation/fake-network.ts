@@ -3,7 +3,7 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { digestOf } from '../../../src/invalidation/announcer.js'
 import type { Lease } from '../../../src/store/lease.js'
-import type { Forgetful, Ring } from '../../../src/invalidation/network.js'
+import type { InvalidatedGroup, Ring } from '../../../src/invalidation/ports.js'
 import type { Other, Others } from '../../../src/rpc/port.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../../../src/rpc/wire/removal.js'
@@ -111,13 +111,13 @@ export const announced = (removal: Removal): Announced => ({ ticket: ++tickets, 
 export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g', keys })
 
 /** A group that only remembers what it was told. */
-export class FakeGroup implements Forgetful {
+export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
 
-  forget (removal: Removal): void { this.done.push(`forget ${textOf(removal)}`) }
-  forgetCopies (removal: Removal): void { this.done.push(`forget copies ${textOf(removal)}`) }
-  copied (): undefined {}
+  invalidate (removal: Removal): void { this.done.push(`forget ${textOf(removal)}`) }
+  invalidateCopies (removal: Removal): void { this.done.push(`forget copies ${textOf(removal)}`) }
+  replicated (): undefined {}
 
   store ({ key }: Replacement): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }

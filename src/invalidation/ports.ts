@@ -17,10 +17,10 @@ export interface Ring {
 export type Told = 'members' | 'members and holders'
 
 /** What a group does when it is told of a removal. */
-export interface Forgetful {
-  forget (removal: Removal): void
+export interface InvalidatedGroup {
+  invalidate (removal: Removal): void
   /** Forgets only copies from other members. This member's own values stay, because they are newer than the removal. */
-  forgetCopies (removal: Removal): void
+  invalidateCopies (removal: Removal): void
   /** Whether the group has given values to other members, which may therefore have copies. */
   readonly hasAnswered: boolean
   /** Stores a value in place of what was removed. `bytes` may be a view of a larger buffer. */
@@ -29,7 +29,7 @@ export interface Forgetful {
    * Resolves when a value stored in this tick has its second copy, or the member for that copy is found silent;
    * undefined = there is nothing to wait for.
    */
-  copied (key: string): Promise<void> | undefined
+  replicated (key: string): Promise<void> | undefined
   /** Detaches all gets and loads in progress, so that no later caller joins them. */
   detachAll (): void
 }

@@ -1,0 +1,50 @@
+// Mutations of the safeguards for members that cannot reach each other.
+
+import { Reach } from '../../../../src/cluster/membership/reach.js'
+import { Relay } from '../../../../src/rpc/relay.js'
+import { patch } from '../../patch.js'
+import * as firewalls from '../scenarios/firewalls.js'
+import type { Mutation } from '../scenario.js'
+
+/** What the others say of a member that this one cannot reach is not listened to. */
+function believesFirewalls (): () => void {
+  return patch(Reach, 'hearers', () => async function * () { return 'silent' })
+}
+
+/** Who does not say whether it hears a member counts as one that says no. */
+function takesSilenceForNo (): () => void {
+  return patch(Reach, 'hearers', original => async function * (this: Reach, id) {
+    const all = original.call(this, id)
+    let next = await all.next()
+    for (; next.done !== true; next = await all.next()) yield next.value
+    return 'silent'
+  })
+}
+
+export const mutations: readonly Mutation[] = [
+  {
+    name: 'a refused connection counts as a death though others hear the member',
+    scenario: firewalls.thirdMemberHearsHolder,
+    apply: believesFirewalls
+  },
+  {
+    name: 'a member that cannot say whether it hears another counts as not hearing it',
+    scenario: firewalls.thirdMemberCannotTell,
+    apply: takesSilenceForNo
+  },
+  {
+    name: 'a newcomer that has met nobody takes a refused connection for a death',
+    scenario: firewalls.newcomerIsRefused,
+    apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false)
+  },
+  {
+    name: 'witnesses that refuse connections too are assumed dead',
+    scenario: firewalls.onlyWitnessIsRefused,
+    apply: () => patch(Reach, 'mayBeThere', () => async () => false)
+  },
+  {
+    name: 'no member relays streams',
+    scenario: firewalls.ownerIsBehindFirewall,
+    apply: () => patch(Relay, 'open', () => () => Promise.reject(new Error('no')))
+  }
+]

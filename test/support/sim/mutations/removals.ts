@@ -1,0 +1,125 @@
+// Mutations of the safeguards for removals and catching up.
+
+import { Entry } from '../../../../src/store/entry.js'
+import { Announcer } from '../../../../src/invalidation/announcer.js'
+import { CatchUp } from '../../../../src/invalidation/catch-up.js'
+import { Coherence } from '../../../../src/invalidation/coherence.js'
+import { Coordinator } from '../../../../src/invalidation/coordinator.js'
+import { ReadFence } from '../../../../src/invalidation/read-fence.js'
+import { Heard, TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
+import { CacheGroup } from '../../../../src/read/cache-group.js'
+import { Network, Peer } from '../../../../src/rpc/network.js'
+import { FORGET } from '../../../../src/rpc/messages/invalidation.js'
+import { all, nothing, patch } from '../../patch.js'
+import * as removals from '../scenarios/removals.js'
+import * as loads from '../scenarios/loads.js'
+import type { Mutation } from '../scenario.js'
+
+/** Has `inside` in force while a method of the coordinator runs, up to where it first waits. */
+function duringCoordinator (name: 'remove' | 'set' | 'forget', inside: () => () => void, after?: () => void): () => void {
+  return patch(Coordinator, name, original => function (this: Coordinator, ...args: never[]) {
+    const undo = inside()
+    try {
+      const work = (original as (...args: never[]) => Promise<number>).apply(this, args)
+      return after === undefined ? work : work.finally(after)
+    } finally {
+      undo()
+    }
+  })
+}
+
+/** The owner forgets when all others have. */
+function forgetsLast (): () => void {
+  const late: Array<() => void> = []
+  return duringCoordinator('remove',
+    () => patch(CacheGroup<unknown>, 'invalidate', original => function (this: CacheGroup<unknown>, removal) { late.push(() => { original.call(this, removal) }) }),
+    () => { for (const forget of late.splice(0)) forget() })
+}
+
+/** `cache.removeByTag` is a removal for each group, the last derived one first. */
+function removesGroupByGroup (): () => void {
+  return patch(Coherence, 'remove', original => async function (this: Coherence, removal) {
+    for (const group of ['derived 3', 'derived 2', 'derived 1', 'g']) await original.call(this, { ...removal, group })
+  })
+}
+
+/** What a member says that has heard of every removal. */
+const HEARD_ALL = new class extends Heard {
+  override hasAll (): boolean { return true }
+  override has (): boolean { return true }
+}(0, [])
+
+export const mutations: readonly Mutation[] = [
+  {
+    name: 'a tag is removed from one group after the other',
+    scenario: removals.loaderBuildsOnTaggedValue,
+    apply: removesGroupByGroup
+  },
+  {
+    name: 'a removal does not wait for acknowledgements',
+    scenario: removals.lateNotification,
+    apply: () => patch(Announcer, 'tell', original => function (this: Announcer, ids, ticket, removal) {
+      const told = [...ids]
+      original.call(this, told, ticket, removal).catch(nothing)
+      return Promise.resolve(told)
+    })
+  },
+  {
+    name: 'a removal does not wait for leases',
+    scenario: removals.holderIsCutOff,
+    apply: () => all(
+      patch(Network, 'holders', () => () => new Map()),
+      patch(Peer, 'call', original => function (this: Peer, message, question, options) {
+        return original.call(this, message, question, message.type === FORGET.type ? { timeout: 200 } : options)
+      } as typeof original)
+    )
+  },
+  {
+    name: 'copies are served without a lease',
+    scenario: removals.holderIsCutOff,
+    apply: () => patch(Entry<unknown>, 'isFresh', () => function (this: Entry<unknown>, now) { return now < this.freshUntil })
+  },
+  {
+    name: 'no member catches up on missed removals',
+    scenario: removals.partitionHeals,
+    apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {}))
+  },
+  {
+    name: 'a member answers a peer before it has caught up with it',
+    scenario: removals.firstMeeting,
+    apply: () => patch(Coherence, 'onPeer', () => async () => {})
+  },
+  {
+    name: 'a process that was frozen answers from memory at once',
+    scenario: removals.ownerIsFrozen,
+    apply: () => all(
+      patch(ReadFence, 'isOpen', () => () => true),
+      patch(ReadFence, 'suspendFor', () => async () => {})
+    )
+  },
+  {
+    name: 'the owner invalidates its value last',
+    scenario: removals.getDuringRemoval,
+    apply: forgetsLast
+  },
+  {
+    name: 'a set does not invalidate first',
+    scenario: loads.setDuringLoad,
+    apply: () => duringCoordinator('set', () => patch(CacheGroup<unknown>, 'invalidate', () => nothing))
+  },
+  {
+    name: 'a notified member notifies nobody else',
+    scenario: removals.membersDisagreeOnOwner,
+    apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => []))
+  },
+  {
+    name: 'members do not pass removals on to newcomers',
+    scenario: removals.ownerHasNotMetNewcomer,
+    apply: () => patch(Coordinator, 'joined', () => nothing)
+  },
+  {
+    name: 'a member that hears late of a clear does not notify the others',
+    scenario: removals.clearIsHeardLate,
+    apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL)
+  }
+]
