@@ -2,9 +2,7 @@
 
 import { expect } from 'chai'
 import { HAND_OVER_DELAY } from '../../src/util/constants.js'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import { CONTACT_EXPECTED } from '../../src/store/lease.js'
-import { GENTLE_FOR } from '../../src/transfer/replicator.js'
+import { CONTACT_EXPECTED, GENTLE_FOR, CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { Group } from '../../src/index.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 

@@ -93,3 +93,7 @@ export class CalmCluster {
 export async function overflowLog (cluster: CalmCluster, remover: SimNode): Promise<void> {
   await cluster.done(remover.group.removeMany(Array.from({ length: MAX_LOGGED_REMOVALS + 1 }, (_, i) => `absent ${i}`)))
 }
+
+// tests outside test/unit/ and test/support/ do not import these folders themselves
+export { CONTACT_EXPECTED } from '../../../src/store/lease.js'
+export { GENTLE_FOR } from '../../../src/transfer/replicator.js'
