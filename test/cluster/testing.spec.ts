@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { MAX_STANDSTILL } from '../../src/util/constants.js'
 import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
-import { SteadyClock } from '../../src/integrations/testing/steady-time.js'
+import { SteadyClock } from '../../src/integrations/testing/steady-clock.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { rejection, thrownBy } from '../support/thrown.js'
 import { TimerWatch } from '../support/timers.js'

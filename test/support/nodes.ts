@@ -1,7 +1,7 @@
 // Real nodes in this process, on loopback, stopped after each test.
 
 import { bootstrap, createGroupcache } from '../../src/index.js'
-import { steadyTime } from '../../src/integrations/testing/steady-time.js'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
 import type { Discovery, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
 
 const running = new Set<StandaloneGroupcache>()

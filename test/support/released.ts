@@ -6,7 +6,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from '
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { systemClock } from '../../src/util/clock.js'
-import { steadyTime } from '../../src/integrations/testing/steady-time.js'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
 import type { Clock } from '../../src/util/clock.js'
 import type * as today from '../../src/index.js'
 

@@ -14,12 +14,13 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { createHash } from 'node:crypto'
 import { HashRing, hash32 } from '../../src/cluster/ring/hash-ring.js'
 import { buildStandalone } from '../../src/api/standalone-node.js'
-import { MemoryNetwork, networkTransport } from '../../src/integrations/testing/network.js'
+import { MemoryNetwork } from '../../src/integrations/testing/memory-network.js'
+import { networkTransport } from '../../src/integrations/testing/transport.js'
 import { seeded } from './seeds.js'
 import { VirtualClock, eventually, sleep } from './virtual-time.js'
 import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
 import type { StandaloneService } from '../../src/api/standalone-node.js'
-import type { MemoryHost, WireEnd } from '../../src/integrations/testing/network.js'
+import type { MemoryHost, MemorySocket } from '../../src/integrations/testing/memory-socket.js'
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }
 /** With `load: undefined` the group has no loader. */
@@ -132,7 +133,7 @@ class HoldingNetwork extends MemoryNetwork {
     }
   }
 
-  override async dial (...args: Parameters<MemoryNetwork['dial']>): Promise<WireEnd> {
+  override async dial (...args: Parameters<MemoryNetwork['dial']>): Promise<MemorySocket> {
     const dialler = await super.dial(...args)
     for (const end of [dialler, dialler.peer]) {
       const arrive = end.arrive.bind(end)
@@ -214,7 +215,7 @@ export class VirtualCluster<Name extends string> {
   async add (name: Name, options: MemberOptions = {}): Promise<void> {
     this.#checkUnshared()
     const { metrics, listen, ...init } = { ...typeof this.#options === 'function' ? this.#options(name) : this.#options, ...options }
-    const host = this.#network.place(0)
+    const host = this.#network.addHost(0)
     const seed = createHash('sha256').update(`${name} ${this.#starts++}`).digest()
     const cache = await virtualClock().pausedDuring(generateKeyPairFromSeed('Ed25519', seed).then(privateKey => buildStandalone({
       init: { cluster: 'test', name, log: SILENT, discovery: [], ...init },

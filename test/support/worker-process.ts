@@ -2,7 +2,7 @@
 
 import { fork, spawn } from 'node:child_process'
 import { systemClock } from '../../src/util/clock.js'
-import { steadyTime } from '../../src/integrations/testing/steady-time.js'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
 import { IpcCalls } from './ipc-calls.js'
 import { argumentsOf, program } from './program.js'
 import type { ChildProcess } from 'node:child_process'

@@ -1,7 +1,7 @@
 // A process of a test cluster: one member, driven over IPC by worker-process.ts. Run with tsx.
 
 import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.js'
-import { steadyTime } from '../../src/integrations/testing/steady-time.js'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
 import { AbortableGets, HeldLoads } from './held-loads.js'
 import { answerCalls } from './ipc-calls.js'
 import { OriginClient, tagOf } from './origin.js'

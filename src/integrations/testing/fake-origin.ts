@@ -4,6 +4,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../../api/errors.js'
 import { functionOption, numberOption, objectOption, optionsObject, refuse } from '../../api/validation.js'
+import { untilAborted } from '../../util/abort-signal.js'
 import type { LoadContext, ManyContext } from '../../api/types/group.js'
 
 export interface FakeOriginOptions<V> {
@@ -12,7 +13,7 @@ export interface FakeOriginOptions<V> {
    * @default `value of ${key}`
    */
   value?: ((key: string) => V) | undefined
-  /** Values to begin with, by key. */
+  /** Initial values, by key. */
   values?: Readonly<Record<string, V>> | undefined
 }
 
@@ -20,7 +21,7 @@ export interface FakeOriginOptions<V> {
 export interface HeldLoads {
   /** Resolves when a load waits. */
   readonly reached: Promise<void>
-  /** Lets the waiting loads, and later ones, go on. */
+  /** Lets the waiting loads, and later ones, continue. */
   release (this: void): void
 }
 
@@ -28,7 +29,7 @@ interface PlannedFailure { readonly error: unknown, left: number }
 interface Hold { readonly open: Promise<void>, readonly reached: () => void }
 
 /**
- * A stand-in for a database. A load's result is fixed when the load begins, like that of a query whose answer is
+ * A fake database. A load's result is fixed when the load begins, like that of a query whose answer is
  * delayed on its way.
  */
 export class FakeOrigin<V> {
@@ -71,7 +72,7 @@ export class FakeOrigin<V> {
       const outcome = this.#outcome(key)
       const gate = this.#gates.get(key)
       gate?.reached()
-      await (gate === undefined ? undefined : released(gate.open, signal))
+      await (gate === undefined ? undefined : untilAborted(signal, gate.open))
       return outcome()
     } finally {
       this.#loading--
@@ -111,7 +112,7 @@ export class FakeOrigin<V> {
     this.#values.set(checkKey(key), value)
   }
 
-  /** Loads of a key that begin from now on fail with `error`, `times` of them at the most. */
+  /** Loads of a key that begin from now on fail with `error`, at most `times` of them. */
   fail (
     key: string,
     error: unknown = new Error(`the fake origin was told to fail ${key}`),
@@ -179,17 +180,4 @@ export function createFakeOrigin (options?: FakeOriginOptions<unknown>): FakeOri
 function checkKey (key: unknown): string {
   if (typeof key !== 'string') refuse('key', 'a string', key)
   return key
-}
-
-async function released (open: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-  if (signal === undefined) return open
-  signal.throwIfAborted()
-  const { promise, reject } = Promise.withResolvers<never>()
-  const onAbort = (): void => { reject(signal.reason as Error) }
-  signal.addEventListener('abort', onAbort)
-  try {
-    await Promise.race([open, promise])
-  } finally {
-    signal.removeEventListener('abort', onAbort)
-  }
 }

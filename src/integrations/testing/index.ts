@@ -1,8 +1,8 @@
 /**
  * @packageDocumentation
  *
- * For your own tests: a cluster of real members in one process, over a network in memory that can be cut, and an
- * origin that counts its loads.
+ * For your own tests: a cluster of real members in one process, over an in-memory network that can be partitioned,
+ * and an origin that counts its loads.
  *
  * ```ts
  * import { createFakeOrigin, createTestCluster } from 'groupcache/testing'
@@ -20,5 +20,5 @@ import '../../util/polyfills.js'
 export { createFakeOrigin } from './fake-origin.js'
 export { createTestCluster } from './test-cluster.js'
 export type { FakeOrigin, FakeOriginOptions, HeldLoads } from './fake-origin.js'
-export type { PartitionKind } from './partition-kind.js'
-export type { AddOptions, SettledOptions, TestClusterOptions, TestMemberOptions, TestCluster } from './test-cluster.js'
+export type { AddOptions, PartitionKind, SettledOptions, TestClusterOptions, TestMemberOptions } from './options.js'
+export type { TestCluster } from './test-cluster.js'

@@ -1,212 +1,27 @@
-// A cluster of real members in one process, for tests: they talk over a network in memory, which can be cut.
+// A cluster of real members in one process, for tests. They talk over an in-memory network, which can be partitioned.
 
 import { InvalidParametersError, NotStartedError, TimeoutError } from '@libp2p/interface'
-import { setMaxListeners } from 'node:events'
-import { setTimeout as wait } from 'node:timers/promises'
-import { systemClock } from '../../util/clock.js'
-import { show } from '../../api/errors.js'
-import { outside } from '../../util/outside.js'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { buildStandalone } from '../../api/standalone-node.js'
+import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../api/validation.js'
+import { systemClock } from '../../util/clock.js'
+import { outside } from '../../util/outside.js'
 import { DURATION_UNITS } from '../../util/units.js'
-import {
-  defined,
-  durationOption,
-  functionOption,
-  numberOption,
-  oneOf,
-  optionsObject,
-  refuse,
-  signalOption
-} from '../../api/validation.js'
-import { MemoryNetwork, networkTransport } from './network.js'
-import { steadyTime } from './steady-time.js'
-import type { Duration, Group, GroupOptions, SignalOptions } from '../../api/types/group.js'
-import type { Discovery, StandaloneGroupcache, GroupcacheOptions, MembershipInit } from '../../api/types/groupcache.js'
-import type { StandaloneService } from '../../api/standalone-node.js'
-import type { MemoryHost } from './network.js'
-import type { PartitionKind } from './partition-kind.js'
+import { MemoryNetwork } from './memory-network.js'
+import { MEMBER_OPTIONS, clusterOptions, memberOptions } from './options.js'
+import { steadyTime } from './steady-clock.js'
+import { TestNode } from './test-node.js'
+import { networkDiscovery, networkTransport } from './transport.js'
+import type { Duration, Group, GroupOptions } from '../../api/types/group.js'
+import type { StandaloneGroupcache } from '../../api/types/groupcache.js'
+import type { AddOptions, PartitionKind, SettledOptions, TestClusterOptions, TestMemberOptions } from './options.js'
 
-/**
- * Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and
- * where they look for each other.
- */
-export interface TestMemberOptions extends Pick<
-  GroupcacheOptions,
-  'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'
-> {
-  /**
-   * Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'.
-   */
-  membership?: MembershipInit | undefined
-}
-
-export interface TestClusterOptions extends Omit<
-  TestMemberOptions,
-  'name' | 'weight' | 'store' | 'metrics' | 'privateKey'
-> {
-  /** @default 'test' */
-  cluster?: string | undefined
-  /** Options of a single member, by its index. Names are n0, n1, … unless this says otherwise. */
-  member?: ((index: number) => TestMemberOptions) | undefined
-  /**
-   * Runs for each member before it joins, later ones included: the place to create what your service has at each
-   * process.
-   */
-  setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
-}
-
-export interface AddOptions extends TestMemberOptions {
-  /**
-   * During a partition: the side that the new node joins, as an index into the sides given to `partition`.
-   * @default 0
-   */
-  side?: number | undefined
-}
-
-export interface SettledOptions extends SignalOptions {
-  /** @default 10_000 */
-  timeout?: Duration | undefined
-}
-
-/** Each node connects to each other node, so their connections grow with the square. */
+/** Each node connects to each other node, so the connections grow with the square of this number. */
 const MAX_NODES = 32
-const MEMBER_OPTIONS = [
-  'name',
-  'weight',
-  'store',
-  'handOver',
-  'rpc',
-  'metrics',
-  'privateKey',
-  'membership',
-  'maxBytes',
-  'log'
-] as const
-/**
- * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see
- * cluster/membership/detector.ts.
- */
-const HASTE: MembershipInit = {
-  preset: 'local',
-  probeInterval: 100,
-  probeTimeout: 250,
-  suspicionMin: 2_000,
-  suspicionMax: 2_000,
-  redialInterval: 100,
-  exchangeInterval: 1_000
-}
-
-/** @throws InvalidParametersError */
-function countOption (count: unknown): number {
-  return numberOption('n', count ?? null, { fallback: 1, min: 1, max: MAX_NODES, integer: true })
-}
-
-/** @throws InvalidParametersError */
-function checkRoom (count: number): void {
-  if (count >= MAX_NODES) {
-    throw new InvalidParametersError(
-      `add: expected at most ${MAX_NODES} nodes, those that ended included, got one more`
-    )
-  }
-}
-
-/** @throws InvalidParametersError */
-function clusterOptions (options: unknown): TestClusterOptions {
-  const known = optionsObject<TestClusterOptions>('options', options, [
-    'cluster',
-    'membership',
-    'rpc',
-    'handOver',
-    'maxBytes',
-    'log',
-    'member',
-    'setup'
-  ])
-  if (known.member !== undefined) functionOption('member', known.member)
-  if (known.setup !== undefined) functionOption('setup', known.setup)
-  return known
-}
-
-/** The options of one member, put together. @throws InvalidParametersError */
-function memberOptions (
-  index: number,
-  { cluster = 'test', member, setup, ...shared }: TestClusterOptions,
-  added: TestMemberOptions = {}
-): TestMemberOptions & { cluster: string; name: string } {
-  const own = {
-    ...defined(optionsObject<TestMemberOptions>('member()', member?.(index), MEMBER_OPTIONS)),
-    ...defined(added)
-  }
-  const membership = own.membership ?? shared.membership
-  if (typeof membership === 'string') {
-    throw new InvalidParametersError(
-      `membership: expected options such as { preset: 'lan' }, got ${show(membership)}: members of a test cluster find each other by gossip`
-    )
-  }
-  return {
-    ...shared,
-    name: `n${index}`,
-    ...own,
-    cluster,
-    membership: membership?.preset === undefined ? { ...HASTE, ...membership } : membership
-  }
-}
-
-/** @throws InvalidParametersError */
-function addOptions (options: unknown): AddOptions {
-  const known = optionsObject<AddOptions>('options', options, [...MEMBER_OPTIONS, 'side'])
-  return known
-}
-
-/**
- * Returns the side of each live node, by the node's index.
- *
- * @param live - the indexes of the live nodes
- * @param check - checks that an index is that of a live node: see {@link liveIndex}
- * @throws InvalidParametersError @throws NotStartedError for a node that has ended
- */
-function sidesOption (
-  sides: unknown,
-  live: readonly number[],
-  check: (what: string, index: unknown) => number
-): Map<number, number> {
-  if (!Array.isArray(sides) || sides.length < 2 || !sides.every(side => Array.isArray(side) && side.length > 0)) {
-    refuse('sides', 'two arrays of indexes or more, such as [[0, 1], [2]]', sides)
-  }
-  const sideOf = new Map<number, number>()
-  sides.forEach((side: unknown[], position) => {
-    for (const each of side) {
-      const index = check('sides', each)
-      const other = sideOf.get(index)
-      if (other !== undefined) {
-        throw new InvalidParametersError(
-          `sides: expected each node on one side, got node ${index} on ${other === position ? `side ${position} twice` : `sides ${other} and ${position}`}`
-        )
-      }
-      sideOf.set(index, position)
-    }
-  })
-  const missing = live.filter(index => !sideOf.has(index))
-  if (missing.length > 0) {
-    throw new InvalidParametersError(`sides: expected all live nodes, got none for ${missing.join(', ')}`)
-  }
-  return sideOf
-}
-
-/** @throws InvalidParametersError for an index that does not exist @throws NotStartedError for a node that has ended */
-function liveIndex (what: string, index: unknown, endings: ReadonlyArray<string | undefined>): number {
-  if (!Number.isInteger(index) || (index as number) < 0 || (index as number) >= endings.length) {
-    refuse(what, `the index of a node, from 0 to ${endings.length - 1}`, index)
-  }
-  const ending = endings[index as number]
-  if (ending !== undefined) throw new NotStartedError(`${what}: node ${String(index)} ${ending}`)
-  return index as number
-}
-
 /** The most keys that `keyOwnedBy` tries. */
 const MAX_TRIED_KEYS = 100_000
 /** Milliseconds between two checks whether the cluster has settled. */
-const LOOK_INTERVAL = 5
+const POLL_INTERVAL = 5
 const DEFAULT_SETTLED_TIMEOUT = 10_000
 
 interface ClusterGroup {
@@ -256,7 +71,7 @@ export class TestCluster implements AsyncDisposable {
     return handles
   }
 
-  /** The clock by which values age. Timers and the membership go by real time. */
+  /** The clock by which values age. Timers and the membership use real time. */
   readonly clock = {
     /** Ages all values in the members' memory by `time`, so that a `ttl` of an hour can be tested at once. */
     advance: (time: Duration): void => {
@@ -289,13 +104,15 @@ export class TestCluster implements AsyncDisposable {
    */
   async add (options?: AddOptions): Promise<StandaloneGroupcache> {
     this.#checkRunning()
-    const { side = 0, ...member } = addOptions(options)
+    const { side = 0, ...member } = optionsObject<AddOptions>('options', options, [...MEMBER_OPTIONS, 'side'])
     const added = outside(() => this.#adding.then(async () => {
-      checkRoom(this.#nodes.length)
+      if (this.#nodes.length >= MAX_NODES) {
+        throw new InvalidParametersError(`add: expected at most ${MAX_NODES} nodes, including those that have ended`)
+      }
       numberOption('side', side, { fallback: 0, min: 0, max: this.#sides - 1, integer: true })
-      const node = await this.#build(member, side)
-      await node.start()
-      return node.cache
+      const cache = await this.#build(member, side)
+      await cache.libp2p.start()
+      return cache
     }))
     // the caller of this `add` gets the error
     this.#adding = added.catch(() => {})
@@ -303,14 +120,14 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Ends a node as SIGKILL ends a process: no goodbye, nothing is handed over, its connections close. Its pending calls
-   * reject.
+   * Ends a node as SIGKILL ends a process: it announces nothing and hands nothing over, and its connections close. Its
+   * pending calls reject.
    */
   async kill (index: number): Promise<void> {
-    await this.#live('index', index).kill()
+    await this.#live('index', index).kill(this.#network)
   }
 
-  /** Stops a node: it hands over what it has, and says goodbye. */
+  /** Stops a node gracefully: it hands over its values, and announces that it leaves. */
   async stop (index: number): Promise<void>
   /** Ends all nodes at once, and leaves nothing behind. */
   async stop (): Promise<void>
@@ -325,8 +142,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Cuts the network between sides; a later call replaces the partition. Members give up those on another side at once
-   * when `kind` is 'refused', and after some three seconds when it is 'silent'.
+   * Splits the network into sides; a later call replaces the partition. Members declare those on another side dead at
+   * once when `kind` is 'refused', and after about three seconds when it is 'silent'.
    *
    * @param sides - the indexes of the nodes on each side; each live node must be on one: [[0, 1], [2, 3, 4]]
    * @throws InvalidParametersError @throws NotStartedError for a node that has ended
@@ -335,7 +152,7 @@ export class TestCluster implements AsyncDisposable {
     this.#checkRunning()
     const { kind } = optionsObject<{ kind?: PartitionKind }>('options', options, ['kind'])
     const how = oneOf('kind', kind, ['refused', 'silent'], 'refused')
-    const sideOf = sidesOption(sides, this.live, (what, index) => liveIndex(what, index, this.#endings))
+    const sideOf = this.#sidesOption(sides)
     this.#nodes.forEach(({ host }, index) => { host.side = sideOf.get(index) ?? 0 })
     this.#sides = sides.length
     this.#network.partition(how)
@@ -354,7 +171,7 @@ export class TestCluster implements AsyncDisposable {
    * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed
    * meanwhile.
    *
-   * @throws TimeoutError that says what is not as it should be
+   * @throws TimeoutError that says what it was waiting for
    * @throws the signal's reason when it aborts
    * @throws NameTakenError when two nodes have the same name
    */
@@ -366,12 +183,14 @@ export class TestCluster implements AsyncDisposable {
     for (;;) {
       this.#checkRunning()
       signal?.throwIfAborted()
-      const lack = this.#lack()
-      if (lack === undefined) break
+      const live = this.#nodes.filter(node => node.isLive)
+      const [reason] = live.flatMap(node =>
+        node.whyUnsettled(live.filter(({ host }) => this.#network.isOpen(node.host, host))) ?? [])
+      if (reason === undefined) return
       if (systemClock.now() > deadline) {
-        throw new TimeoutError(`the cluster has not settled within ${timeout} ms: ${lack}`)
+        throw new TimeoutError(`the cluster has not settled within ${timeout} ms: ${reason}`)
       }
-      await wait(LOOK_INTERVAL)
+      await sleep(POLL_INTERVAL)
     }
   }
 
@@ -379,7 +198,7 @@ export class TestCluster implements AsyncDisposable {
   async start (count: number): Promise<this> {
     try {
       for (let i = 0; i < count; i++) await this.#build({}, 0)
-      await Promise.all(this.#nodes.map(node => node.start()))
+      await Promise.all(this.#nodes.map(({ cache }) => cache.libp2p.start()))
       await this.settled({ timeout: DEFAULT_SETTLED_TIMEOUT + 1_000 * count })
       return this
     } catch (err) {
@@ -388,50 +207,70 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  async #build (member: TestMemberOptions, side: number): Promise<TestNode> {
+  /** Adds a node without starting it. @throws InvalidParametersError when an option is wrong */
+  async #build (member: TestMemberOptions, side: number): Promise<StandaloneGroupcache> {
     const index = this.#nodes.length
-    const node = await TestNode.build({
-      index,
-      side,
-      network: this.#network,
-      cluster: this.#options,
-      member,
-      names: this.live.map(i => this.#nodes[i]?.cache.name)
+    const network = this.#network
+    const { metrics, privateKey, ...init } = memberOptions(index, this.#options, member)
+    if (this.#nodes.some(({ isLive, cache }) => isLive && cache.name === init.name)) {
+      refuse('name', 'a name that no live node has', init.name)
+    }
+    const host = network.addHost(side)
+    const cache = await buildStandalone({
+      init: { log: false, ...init, discovery: [networkDiscovery(network, host)] },
+      addresses: { listen: [host.address], announce: [] },
+      transport: networkTransport(network, host),
+      metrics,
+      privateKey
     })
     try {
-      for (const { name, optionsOf, handles } of this.#groups) handles.push(node.cache.group(name, optionsOf(index)))
-      this.#options.setup?.(node.cache, index)
+      for (const { name, optionsOf, handles } of this.#groups) handles.push(cache.group(name, optionsOf(index)))
+      this.#options.setup?.(cache, index)
     } catch (err) {
       // the next node gets this index
       for (const { handles } of this.#groups) handles.length = index
       throw err
     }
-    this.#nodes.push(node)
-    return node
+    this.#nodes.push(new TestNode(index, cache, host))
+    return cache
   }
 
   async #end (): Promise<void> {
     await this.#adding
-    await Promise.all(this.#nodes.map(node => node.isLive ? node.kill() : node.ended))
+    await Promise.all(this.#nodes.map(node => node.isLive ? node.kill(this.#network) : node.ended))
   }
 
-  /** What is missing for the cluster to be settled. */
-  #lack (): string | undefined {
-    const live = this.live.map(index => this.#nodes[index] as TestNode)
-    for (const node of live) {
-      const lack = node.lack(live.filter(({ host }) => this.#network.isOpen(node.host, host)))
-      if (lack !== undefined) return lack
+  /** Returns the side of each live node, by its index. @throws as {@link partition} */
+  #sidesOption (sides: ReadonlyArray<readonly number[]>): Map<number, number> {
+    if (!Array.isArray(sides) || sides.length < 2 || !sides.every(side => Array.isArray(side) && side.length > 0)) {
+      refuse('sides', 'two arrays of indexes or more, such as [[0, 1], [2]]', sides)
     }
-    return undefined
+    const sideOf = new Map<number, number>()
+    sides.forEach((indexes: number[], side) => {
+      for (const index of indexes) {
+        this.#live('sides', index)
+        const other = sideOf.get(index)
+        if (other !== undefined) {
+          const where = other === side ? `side ${side} twice` : `sides ${other} and ${side}`
+          throw new InvalidParametersError(`sides: expected each node on one side, got node ${index} on ${where}`)
+        }
+        sideOf.set(index, side)
+      }
+    })
+    const missing = this.live.filter(index => !sideOf.has(index))
+    if (missing.length > 0) {
+      throw new InvalidParametersError(`sides: expected all live nodes, got none for ${missing.join(', ')}`)
+    }
+    return sideOf
   }
 
-  get #endings (): Array<string | undefined> {
-    return this.#nodes.map(({ ending }) => ending)
-  }
-
+  /** @throws InvalidParametersError if there is no such node @throws NotStartedError if it has ended */
   #live (what: string, index: number): TestNode {
     this.#checkRunning()
-    return this.#nodes[liveIndex(what, index, this.#endings)] as TestNode
+    const node = Number.isInteger(index) ? this.#nodes[index] : undefined
+    if (node === undefined) refuse(what, `the index of a node, from 0 to ${this.#nodes.length - 1}`, index)
+    if (!node.isLive) throw new NotStartedError(`${what}: node ${index} was ${node.isKilled ? 'killed' : 'stopped'}`)
+    return node
   }
 
   #checkRunning (): void {
@@ -448,143 +287,7 @@ export class TestCluster implements AsyncDisposable {
 export async function createTestCluster (n: number, options?: TestClusterOptions): Promise<TestCluster> {
   return outside(() => {
     steadyTime()
-    return new TestCluster(clusterOptions(options)).start(countOption(n))
+    const cluster = new TestCluster(clusterOptions(options))
+    return cluster.start(numberOption('n', n ?? null, { fallback: 1, min: 1, max: MAX_NODES, integer: true }))
   })
-}
-
-/** Milliseconds after which a member that did not answer is dialled again. */
-const DIAL_PAUSE = 50
-
-/** @internal */
-export interface TestNodeInit {
-  index: number
-  side: number
-  network: MemoryNetwork
-  cluster: TestClusterOptions
-  member: TestMemberOptions
-  /** The names of the live nodes. */
-  names: ReadonlyArray<string | undefined>
-}
-
-/** One member of a test cluster: its cache, its place in the network, and how it ended. @internal */
-export class TestNode {
-  readonly cache: StandaloneService
-  readonly host: MemoryHost
-  readonly #index: number
-  readonly #network: MemoryNetwork
-  /** How it ended, such as 'was killed'; undefined while it runs. */
-  #ending: string | undefined
-  #ended: Promise<void> = Promise.resolve()
-
-  private constructor (index: number, cache: StandaloneService, host: MemoryHost, network: MemoryNetwork) {
-    this.#index = index
-    this.cache = cache
-    this.host = host
-    this.#network = network
-  }
-
-  /** Builds a node without starting it. @throws InvalidParametersError when an option is wrong */
-  static async build ({ index, side, network, cluster, member, names }: TestNodeInit): Promise<TestNode> {
-    const { metrics, privateKey, ...init } = memberOptions(index, cluster, member)
-    if (names.includes(init.name)) refuse('name', 'a name that no live node has', init.name)
-    const host = network.place(side)
-    const cache = await buildStandalone({
-      init: { log: false, ...init, discovery: [meet(network, host)] },
-      addresses: { listen: [host.address], announce: [] },
-      transport: networkTransport(network, host),
-      metrics,
-      privateKey
-    })
-    return new TestNode(index, cache, host, network)
-  }
-
-  /** How it ended; undefined while it runs. A test may have called the cache's own `stop`, too. */
-  get ending (): string | undefined {
-    return this.#ending ?? (this.cache.libp2p.status === 'started' ? undefined : 'was stopped')
-  }
-
-  get isLive (): boolean {
-    return this.ending === undefined
-  }
-
-  /** Resolves when the node's `stop` or `kill` has finished. */
-  get ended (): Promise<void> {
-    return this.#ended
-  }
-
-  async start (): Promise<void> {
-    await this.cache.libp2p.start()
-  }
-
-  stop (): Promise<void> {
-    this.#ending = 'was stopped'
-    this.#ended = this.cache.stop()
-    return this.#ended
-  }
-
-  kill (): Promise<void> {
-    this.#ending = 'was killed'
-    // cut the node off first, so that nothing it does while it ends reaches the others
-    const ends = this.#network.remove(this.host)
-    this.#ended = this.cache.kill()
-    for (const end of ends) end.abort(new Error('the process was killed'))
-    return this.#ended
-  }
-
-  /** What is missing for this node and the others on its side to be settled, in words; undefined = nothing. */
-  lack (expected: readonly TestNode[]): string | undefined {
-    const { members } = this.cache
-    const alive = new Set(members.filter(({ state }) => state === 'alive').map(({ peerId }) => peerId.toString()))
-    const [seen, wanted] = [
-      members.map(({ name, state }) => (state === 'alive' ? name : `${name} (${state})`)),
-      expected.map(({ cache }) => cache.name)
-    ]
-    const who = `node ${this.#index}, ${this.cache.name},`
-    if (
-      alive.size !== members.length ||
-      alive.size !== expected.length ||
-      !expected.every(({ cache }) => alive.has(cache.peerId.toString()))
-    ) {
-      return `${who} sees ${seen.sort().join(', ')} instead of ${wanted.sort().join(', ')}`
-    }
-    if (!this.cache.isReadyWith(expected.length)) return `${who} does not know yet whether its name is its own`
-    const { connections } = this.cache.stats()
-    if (connections !== expected.length - 1) {
-      return `${who} is connected to ${connections} of ${expected.length - 1} others`
-    }
-    return this.cache.isHandingOver ? `${who} has something to hand over` : undefined
-  }
-}
-
-/**
- * Each node dials those that were there before it, until they answer: a node that listens already may not be a member
- * yet.
- */
-function meet (network: MemoryNetwork, host: MemoryHost): Discovery {
-  return context => {
-    const stopping = new AbortController()
-    // one dial per other node may wait on this signal
-    setMaxListeners(0, stopping.signal)
-    const reach = async (other: MemoryHost): Promise<void> => {
-      while (!stopping.signal.aborted && other.accept !== undefined) {
-        try {
-          if (network.isOpen(host, other)) {
-            await context.connect(other.address)
-            return
-          }
-        } catch (err) {
-          context.log('cannot connect to %s - %e', other.address, err)
-        }
-        await wait(DIAL_PAUSE, undefined, { signal: stopping.signal }).catch(() => {})
-      }
-    }
-    return {
-      async start () {
-        const dials = network.earlier(host).map(other => ({ isOpen: network.isOpen(host, other), dial: reach(other) }))
-        // nodes on another side need not answer
-        await Promise.all(dials.filter(({ isOpen }) => isOpen).map(({ dial }) => dial))
-      },
-      stop () { stopping.abort() }
-    }
-  }
 }

@@ -5,41 +5,41 @@
 import { systemClock } from '../../util/clock.js'
 import type { Clock, Timer } from '../../util/clock.js'
 
-/** Milliseconds between two looks at the time. */
-const LOOK = 20
-/** The most milliseconds that count between two looks. */
-const MOST = 100
+/** Milliseconds between two readings of the real clock. */
+const INTERVAL = 20
+/** The most milliseconds that count between two readings. */
+const MAX_STEP = 100
 
 /** Real time, minus the time in which the process stalled. */
 export class SteadyClock implements Clock {
   readonly #real: Clock
-  #seen: number
+  #lastRead: number
   #lost = 0
 
-  /** Starts a timer that looks at the time for as long as the process runs. */
+  /** Starts a timer that reads the real clock for as long as the process runs. */
   constructor (real: Clock) {
     this.#real = real
-    this.#seen = real.now()
-    this.#look()
+    this.#lastRead = real.now()
+    this.#poll()
   }
 
   readonly now = (): number => {
     const time = this.#real.now()
-    const passed = time - this.#seen
-    if (passed > MOST) this.#lost += passed - MOST
-    this.#seen = time
+    const passed = time - this.#lastRead
+    if (passed > MAX_STEP) this.#lost += passed - MAX_STEP
+    this.#lastRead = time
     return time - this.#lost
   }
 
   readonly setTimeout = (task: () => void, ms: number): Timer => {
     const due = this.now() + ms
-    const look = (): void => {
+    const check = (): void => {
       const left = due - this.now()
-      // a timer of Node may be early by a part of a millisecond
+      // a timer of Node may be early by a fraction of a millisecond
       if (left < 1) task()
-      else timer.real = this.#real.setTimeout(look, left)
+      else timer.real = this.#real.setTimeout(check, left)
     }
-    const timer = { real: this.#real.setTimeout(look, ms) }
+    const timer = { real: this.#real.setTimeout(check, ms) }
     return timer
   }
 
@@ -48,9 +48,9 @@ export class SteadyClock implements Clock {
     this.#real.clearTimeout(timer !== undefined && 'real' in timer ? timer.real as Timer : timer)
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.now()
-    this.#real.setTimeout(this.#look, LOOK)
+    this.#real.setTimeout(this.#poll, INTERVAL)
   }
 }
 

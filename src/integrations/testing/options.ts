@@ -1,0 +1,95 @@
+// The options of a test cluster and its members, with their checks and defaults.
+
+import { defined, functionOption, optionsObject, refuse } from '../../api/validation.js'
+import type { Duration, SignalOptions } from '../../api/types/group.js'
+import type { GroupcacheOptions, MembershipInit, StandaloneGroupcache } from '../../api/types/groupcache.js'
+
+/**
+ * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections
+ * and refuses dials, so that both sides know at once. 'silent': like a pulled cable, it delivers nothing and reports
+ * nothing.
+ */
+export type PartitionKind = 'refused' | 'silent'
+
+/**
+ * Options of one member, as `createGroupcache` takes them. The test cluster itself decides where members listen, and
+ * where they look for each other.
+ */
+export interface TestMemberOptions extends Pick<
+  GroupcacheOptions,
+  'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log'
+> {
+  /**
+   * Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'.
+   */
+  membership?: MembershipInit | undefined
+}
+
+export interface TestClusterOptions extends Omit<
+  TestMemberOptions,
+  'name' | 'weight' | 'store' | 'metrics' | 'privateKey'
+> {
+  /** @default 'test' */
+  cluster?: string | undefined
+  /** Options of a single member, by its index. Names are n0, n1, … unless this says otherwise. */
+  member?: ((index: number) => TestMemberOptions) | undefined
+  /**
+   * Runs for each member before it joins, later ones included: the place to create what your service has at each
+   * process.
+   */
+  setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
+}
+
+export interface AddOptions extends TestMemberOptions {
+  /**
+   * During a partition: the side that the new node joins, as an index into the sides given to `partition`.
+   * @default 0
+   */
+  side?: number | undefined
+}
+
+export interface SettledOptions extends SignalOptions {
+  /** @default 10_000 */
+  timeout?: Duration | undefined
+}
+
+const SHARED_OPTIONS = ['membership', 'rpc', 'handOver', 'maxBytes', 'log'] as const
+export const MEMBER_OPTIONS = ['name', 'weight', 'store', 'metrics', 'privateKey', ...SHARED_OPTIONS] as const
+/**
+ * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see
+ * cluster/membership/detector.ts.
+ */
+const FAST_MEMBERSHIP: MembershipInit = {
+  preset: 'local',
+  probeInterval: 100,
+  probeTimeout: 250,
+  suspicionMin: 2_000,
+  suspicionMax: 2_000,
+  redialInterval: 100,
+  exchangeInterval: 1_000
+}
+
+/** @throws InvalidParametersError */
+export function clusterOptions (options: unknown): TestClusterOptions {
+  const known = optionsObject<TestClusterOptions>('options', options, ['cluster', ...SHARED_OPTIONS, 'member', 'setup'])
+  if (known.member !== undefined) functionOption('member', known.member)
+  if (known.setup !== undefined) functionOption('setup', known.setup)
+  return known
+}
+
+/** Merges the options of the cluster, of `member()` and of `add()`. @throws InvalidParametersError */
+export function memberOptions (
+  index: number,
+  { cluster = 'test', member, setup, ...shared }: TestClusterOptions,
+  added: TestMemberOptions
+): TestMemberOptions & { cluster: string } {
+  const own = defined(optionsObject<TestMemberOptions>('member()', member?.(index), MEMBER_OPTIONS))
+  const { membership, ...options } = { ...shared, name: `n${index}`, ...own, ...defined(added), cluster }
+  if (typeof membership === 'string') {
+    refuse('membership', "options such as { preset: 'lan' }, because the members find each other by gossip", membership)
+  }
+  return {
+    ...options,
+    membership: membership?.preset === undefined ? { ...FAST_MEMBERSHIP, ...membership } : membership
+  }
+}
