@@ -1,5 +1,6 @@
-// One process of bench/deploy.ts: a member, its loader, which tells the parent of each load, and gets at a steady rate.
+// One process of bench/deploy.ts: a member that gets keys at a steady rate, and reports each load to the parent.
 
+import { setTimeout as delay } from 'node:timers/promises'
 import { bootstrap, bytes, createGroupcache } from 'groupcache'
 import { valueOf } from './contestants/contestant.js'
 import { generator, zipf } from './zipf.js'
@@ -17,34 +18,61 @@ export interface Traffic {
 }
 
 export type Order =
-  | { start: { name: string, addresses: string[], copies: 1 | 2 } }
+  | { start: { name: string, addresses: string[], copies: 1 | 2, hasWrites: boolean } }
   | { ready: number }
   | { warm: [number, number] }
   | { traffic: Traffic }
+  /** Answered with the time at which the set resolved. */
+  | { set: { key: string, version: number } }
   | { endTraffic: true }
   | { owned: number }
-  /** Milliseconds of processor time that the process has taken. */
+  /** Milliseconds of CPU time that the process has used. */
   | { cpu: true }
   /** When this member learned of these failures, in the host's monotonic nanoseconds. */
   | { failed: string[] }
   | { stop: true }
 
-/** What a window of traffic came to. */
-export interface Report { gets: number, failures: string[], took: number[] }
+/** The version that a get returned, and when the get began, in the host's monotonic microseconds. */
+export interface Read { key: string, version: number, began: number }
 
-const VALUE = valueOf(1_000)
+/** The result of a window of traffic. It has `reads` only in a run with writes. */
+export interface Report { gets: number, failures: string[], took: number[], reads: Read[] }
+
+/** A value of 1 kB that begins with its version. */
+function valueWith (version: number): Uint8Array {
+  const value = valueOf(1_000)
+  new DataView(value.buffer).setUint32(0, version)
+  return value
+}
+
+const versionOf = (value: Uint8Array): number => new DataView(value.buffer, value.byteOffset).getUint32(0)
+const now = (): number => Number(process.hrtime.bigint() / 1_000n)
+
+const VALUE = valueWith(0)
+let hasWrites = false
+/** Loads that wait for the parent, which is the database and answers in order. */
+const queries: Array<(version: number) => void> = []
 let cache: StandaloneGroupcache
 let group: Group<Uint8Array>
 const failedAt = new Map<string, bigint>()
 let timer: NodeJS.Timeout | undefined
-let report: Report = { gets: 0, failures: [], took: [] }
-const pending = new Set<Promise<void>>()
+let report: Report = { gets: 0, failures: [], took: [], reads: [] }
+const pending = new Set<Promise<unknown>>()
+
+async function load (key: string): Promise<Uint8Array> {
+  process.send?.({ load: key })
+  const value = hasWrites ? valueWith(await new Promise(resolve => queries.push(resolve))) : VALUE
+  await delay(5)
+  return value
+}
 
 async function get (keys: string[]): Promise<void> {
   const begin = performance.now()
   report.gets++
   try {
-    await (keys.length === 1 ? group.get(keys[0] as string) : group.getMany(keys))
+    const began = now()
+    const values = keys.length === 1 ? [await group.get(keys[0] as string)] : await group.getMany(keys)
+    if (hasWrites) report.reads.push(...values.map((value, i) => ({ key: keys[i] as string, version: versionOf(value), began })))
   } catch (err) {
     report.failures.push(`${keys.join()}: ${String(err)}`)
   }
@@ -72,9 +100,10 @@ function begin ({ seed, rate, list, keys, fresh }: Traffic): void {
 async function follow (order: Order): Promise<unknown> {
   if ('start' in order) {
     const { name, addresses, copies } = order.start
+    hasWrites = order.start.hasWrites
     cache = await createGroupcache({ name, discovery: [bootstrap(addresses)], listen: ['/ip4/127.0.0.1/tcp/0'] })
     cache.addEventListener('member:fail', ({ detail }) => { failedAt.set(detail.name, process.hrtime.bigint()) })
-    group = cache.group<Uint8Array>('bench', { copies, maxBytes: 2 ** 30, codec: bytes(), load: async key => { process.send?.({ load: key }); await new Promise(resolve => { setTimeout(resolve, 5) }); return VALUE } })
+    group = cache.group<Uint8Array>('bench', { copies, maxBytes: 2 ** 30, codec: bytes(), load })
     return cache.multiaddrs.map(String)
   }
   if ('ready' in order) return cache.ready({ members: order.ready, signal: AbortSignal.timeout(20_000) })
@@ -83,11 +112,16 @@ async function follow (order: Order): Promise<unknown> {
     return undefined
   }
   if ('traffic' in order) return begin(order.traffic)
+  if ('set' in order) {
+    const work = group.set(order.set.key, valueWith(order.set.version)).then(now).finally(() => { pending.delete(work) })
+    pending.add(work)
+    return work
+  }
   if ('endTraffic' in order) {
     clearInterval(timer)
-    await Promise.all(pending)
+    await Promise.allSettled(pending)
     const over = report
-    report = { gets: 0, failures: [], took: [] }
+    report = { gets: 0, failures: [], took: [], reads: [] }
     return over
   }
   if ('cpu' in order) {
@@ -107,7 +141,9 @@ async function follow (order: Order): Promise<unknown> {
   return performance.now() - began
 }
 
-process.on('message', ({ id, order }: { id: number, order: Order }) => {
+process.on('message', (message: { id: number, order: Order } | { version: number }) => {
+  if ('version' in message) return queries.shift()?.(message.version)
+  const { id, order } = message
   follow(order).then(result => process.send?.({ id, result }), (err: unknown) => process.send?.({ id, failure: String(err) }))
 })
 process.on('disconnect', () => { process.exit() })

@@ -21,7 +21,7 @@ export async function compile () {
   process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
   const tsconfigRaw = readFileSync(join(ROOT, 'tsconfig.json'), 'utf8')
   const files = [...FILES, ...FOLDERS.flatMap(name => readdirSync(join(ROOT, name), { recursive: true, encoding: 'utf8' }).map(file => join(name, file)))]
-  await Promise.all(files.filter(file => /(?<!\.d)\.ts$|\.m?js$/.test(file)).map(async file => {
+  await Promise.all(files.filter(file => /(?<!\.d)\.ts$|\.m?js$/.test(file) && !file.includes('node_modules')).map(async file => {
     const source = join(ROOT, file)
     const { code } = await transform(readFileSync(source, 'utf8'), {
       loader: 'ts',

@@ -1,61 +1,71 @@
-// The caches that the shop can run with, each as its users write it.
+// The caches that the shop can run with, each set up as its users would. A worker imports only the cache that it
+// uses, because imports are part of what a restart costs.
 
-import { prometheusMetrics } from '@libp2p/prometheus-metrics'
-import { createGroupcache, host } from 'groupcache'
-import { Redis } from 'ioredis'
-import { LRUCache } from 'lru-cache'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Redis } from 'ioredis'
 
-/** As the table calls them. */
-export const CACHES = ['no cache', 'lru-cache', 'groupcache', 'ioredis + Redis'] as const
+/** As the table's columns name them. */
+export const CACHES = ['groupcache', 'Redis', 'bentocache', 'no cache'] as const
 export type CacheName = typeof CACHES[number]
 
-/** Makes the values of many keys; what a key has no value for is absent. */
+/** Loads many keys with one query. A key without a value is missing from the result. */
 type LoadMany<T> = (keys: readonly string[]) => Promise<Map<string, T>>
 
 export interface Values<T> {
   get (key: string): Promise<T | undefined>
   getMany (keys: readonly string[]): Promise<Array<T | undefined>>
-  /** Resolves when nobody reads the old value any more, as far as the cache can say it. */
   remove (key: string): Promise<unknown>
 }
 
 export interface Cache {
   /** @param ttl - milliseconds */
   values<T> (name: string, load: (key: string) => Promise<T>, ttl: number): Values<T>
-  /** The same for what can be loaded many at a time. */
+  /** The same for values that can be loaded in batches. */
   lists<T> (name: string, loadMany: LoadMany<T>, ttl: number): Values<T>
   handOver? (): Promise<void>
   stop (): Promise<void>
 }
 
 export interface CacheSettings {
-  /** Of groupcache: what the processes of one shop have in common. */
+  /** The name of the shop's groupcache cluster. */
   cluster: string
   redisPort: number
+  /** The URL of bentocache/connect.js. */
+  bentocacheUrl: string
 }
 
-export async function openCache (name: CacheName, { cluster, redisPort }: CacheSettings): Promise<Cache> {
+interface Connection { host: string, port: number, enableAutoPipelining: boolean }
+
+/** The part of bentocache that the shop uses. Its own types are not installed with the project. */
+interface Bentocache {
+  getOrSet<T> (options: { key: string, ttl: number, factory: () => Promise<T> }): Promise<T>
+  delete (options: { key: string }): Promise<boolean>
+  disconnectAll (): Promise<void>
+}
+
+export async function openCache (name: CacheName, { cluster, redisPort, bentocacheUrl }: CacheSettings): Promise<Cache> {
+  const connection: Connection = { host: '127.0.0.1', port: redisPort, enableAutoPipelining: true }
   switch (name) {
-    case 'no cache': return simple(loadMany => loadMany)
-    case 'lru-cache': return simple((loadMany, _name, ttl) => inMemory(loadMany, ttl))
-    case 'groupcache': return ours(cluster)
-    case 'ioredis + Redis': {
-      const redis = new Redis({ host: '127.0.0.1', port: redisPort, enableAutoPipelining: true })
-      return { ...simple((loadMany, name, ttl) => inRedis(redis, loadMany, name, ttl)), stop: async () => { await redis.quit() } }
+    case 'groupcache': return withGroupcache(cluster)
+    case 'Redis': return withRedis(new (await import('ioredis')).Redis(connection))
+    case 'bentocache': {
+      const { connect } = await import(bentocacheUrl) as { connect: (connection: Connection) => Bentocache }
+      return withBentocache(connect(connection))
     }
+    case 'no cache': return batched((_name, loadMany) => ({
+      getMany: async keys => {
+        const found = await loadMany(keys)
+        return keys.map(key => found.get(key))
+      },
+      remove: async () => {}
+    }), async () => {})
   }
 }
 
-async function ours (cluster: string): Promise<Cache> {
-  const cache = await createGroupcache({
-    cluster,
-    listen: ['/ip4/127.0.0.1/tcp/0'],
-    discovery: [host()],
-    maxBytes: 200_000_000,
-    metrics: prometheusMetrics({ preserveExistingMetrics: true, collectDefaultMetrics: false })
-  })
-  // the first process of all is alone, and works
-  await cache.ready({ members: 2, signal: AbortSignal.timeout(10_000) }).catch((err: Error) => { if (err.name !== 'TimeoutError') throw err })
+async function withGroupcache (cluster: string): Promise<Cache> {
+  const { createGroupcache, host } = await import('groupcache')
+  const cache = await createGroupcache({ cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()], maxBytes: 200_000_000, log: false })
+  await cache.ready({ members: 2, ifThere: true })
   return {
     values: (name, load, ttl) => cache.group(name, { load, ttl }),
     lists: (name, loadMany, ttl) => cache.group(name, { loadMany, ttl }),
@@ -64,60 +74,48 @@ async function ours (cluster: string): Promise<Cache> {
   }
 }
 
-/** What the other caches make of a loader. */
-interface Store<T> { getMany: (keys: readonly string[]) => Promise<Array<T | undefined>>, remove: (key: string) => Promise<unknown> }
-type Keep = <T> (loadMany: LoadMany<T>, name: string, ttl: number) => LoadMany<T> | Store<T>
+/** Cache-aside: one MGET, one query for the misses, and a SET for each of them. */
+function withRedis (redis: Redis): Cache {
+  return batched(<T> (name: string, loadMany: LoadMany<T>, ttl: number) => ({
+    remove: key => redis.del(`${name}:${key}`),
+    getMany: async keys => {
+      if (keys.length === 0) return []
+      const texts = await redis.mget(keys.map(key => `${name}:${key}`))
+      const missing = keys.filter((_, i) => texts[i] === null)
+      const loaded = missing.length === 0 ? new Map<string, T>() : await loadMany(missing)
+      await Promise.all([...loaded].map(([key, value]) => redis.set(`${name}:${key}`, JSON.stringify(value), 'PX', ttl)))
+      return texts.map((text, i) => text === null ? loaded.get(keys[i] as string) : JSON.parse(text) as T)
+    }
+  }), async () => { await redis.quit() })
+}
 
-function simple (keep: Keep): Cache {
+function withBentocache (bento: Bentocache): Cache {
+  const values = <T> (name: string, load: (key: string) => Promise<T | undefined>, ttl: number): Values<T> => {
+    const get = (key: string): Promise<T | undefined> => bento.getOrSet({ key: `${name}:${key}`, ttl, factory: () => load(key) })
+    return { get, getMany: keys => Promise.all(keys.map(get)), remove: key => bento.delete({ key: `${name}:${key}` }) }
+  }
+  return { values, lists: (name, loadMany, ttl) => values(name, collecting(loadMany), ttl), stop: () => bento.disconnectAll() }
+}
+
+/** bentocache loads one key at a time. This turns the loads of one event-loop turn into one query. */
+function collecting<T> (loadMany: LoadMany<T>): (key: string) => Promise<T | undefined> {
+  const waiting: string[] = []
+  let query: Promise<Map<string, T>>
+  return async key => {
+    if (waiting.push(key) === 1) query = nextTurn().then(() => loadMany(waiting.splice(0)))
+    return (await query).get(key)
+  }
+}
+
+/** Builds a cache from one that only has batch calls. */
+function batched (open: <T> (name: string, loadMany: LoadMany<T>, ttl: number) => Omit<Values<T>, 'get'>, stop: () => Promise<void>): Cache {
   const lists = <T> (name: string, loadMany: LoadMany<T>, ttl: number): Values<T> => {
-    const kept = keep(loadMany, name, ttl)
-    const { getMany, remove } = typeof kept !== 'function'
-      ? kept
-      : { getMany: async (keys: readonly string[]) => inOrder(keys, await kept(keys)), remove: async () => {} }
+    const { getMany, remove } = open(name, loadMany, ttl)
     return { getMany, remove, get: async key => (await getMany([key]))[0] }
   }
   return {
     lists,
     values: (name, load, ttl) => lists(name, async keys => new Map(await Promise.all(keys.map(async key => [key, await load(key)] as const))), ttl),
-    stop: async () => {}
-  }
-}
-
-function inOrder<T> (keys: readonly string[], found: ReadonlyMap<string, T>): Array<T | undefined> {
-  return keys.map(key => found.get(key))
-}
-
-/** Of each process alone: what another process changes is read here until its time is over. */
-function inMemory<T> (loadMany: LoadMany<T>, ttl: number): Store<T> {
-  const memory = new LRUCache<string, Promise<{ value: T | undefined }>>({ max: 40_000, ttl })
-  return {
-    remove: async key => memory.delete(key),
-    getMany: async keys => {
-      const missing = keys.filter(key => !memory.has(key))
-      if (missing.length > 0) {
-        const loaded = loadMany(missing)
-        for (const key of missing) {
-          const value = loaded.then(found => ({ value: found.get(key) }))
-          memory.set(key, value)
-          value.catch(() => { if (memory.peek(key) === value) memory.delete(key) })
-        }
-      }
-      return Promise.all(keys.map(async key => (await memory.get(key))?.value))
-    }
-  }
-}
-
-function inRedis<T> (redis: Redis, loadMany: LoadMany<T>, name: string, ttl: number): Store<T> {
-  const nameOf = (key: string): string => `${name}:${key}`
-  return {
-    remove: key => redis.del(nameOf(key)),
-    getMany: async keys => {
-      if (keys.length === 0) return []
-      const texts = await redis.mget(keys.map(nameOf))
-      const missing = keys.filter((_, i) => texts[i] === null)
-      const loaded = missing.length === 0 ? new Map<string, T>() : await loadMany(missing)
-      await Promise.all([...loaded].map(([key, value]) => redis.set(nameOf(key), JSON.stringify(value), 'PX', ttl)))
-      return texts.map((text, i) => text === null ? loaded.get(keys[i] as string) : JSON.parse(text) as T)
-    }
+    stop
   }
 }

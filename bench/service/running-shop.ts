@@ -1,4 +1,4 @@
-// The bench's side of one shop: its processes, and the visitors that it has.
+// Controls one shop: its processes and its visitors.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,32 +10,39 @@ import type { Done, Order, ShopSettings } from './shop-server.js'
 export class RunningShop {
   readonly visitors: Visitors
   readonly #child: ChildProcess
+  readonly #cacheServer: number | undefined
 
-  private constructor (child: ChildProcess, visitors: Visitors) {
+  private constructor (child: ChildProcess, visitors: Visitors, cacheServer: number | undefined) {
     this.#child = child
     this.visitors = visitors
+    this.#cacheServer = cacheServer
   }
 
-  /** @param program - shop-server.ts, compiled. Resolves when all workers take visitors. */
-  static async start (program: string, settings: ShopSettings, seed: number): Promise<RunningShop> {
+  /**
+   * Resolves when all workers accept requests.
+   *
+   * @param program - shop-server.ts, compiled
+   * @param cacheServer - the pid of the process that runs the shop's Redis, if it has one
+   */
+  static async start (program: string, settings: ShopSettings, seed: number, cacheServer?: number): Promise<RunningShop> {
     const child = fork(program, { execArgv: [], env: { ...process.env, NODE_ENV: 'production' } })
     const { port } = await ask(child, { start: settings })
-    return new RunningShop(child, new Visitors(port, settings.cluster, seed))
+    return new RunningShop(child, new Visitors(port, settings.cluster, seed), cacheServer)
   }
 
-  /** Replaces all workers, one after the other. @returns milliseconds that took */
+  /** Replaces all workers, one at a time. @returns the duration in milliseconds */
   replaceAll (): Promise<number> {
     return this.#timed('replace all')
   }
 
-  /** Kills a worker. @returns milliseconds until another one has its place */
+  /** Kills a worker. @returns milliseconds until its replacement listens */
   killOne (): Promise<number> {
     return this.#timed('kill one')
   }
 
-  /** Milliseconds of a processor that its processes have taken, those that have ended included; NaN where the system does not say it. */
-  processorTime (): number {
-    return timeOfAll(this.#child.pid as number)
+  /** Milliseconds of CPU time of its workers, including ended ones, and of its cache server. NaN except on Linux. */
+  cpuTime (): number {
+    return timeOfAll(this.#child.pid as number) + (this.#cacheServer === undefined ? 0 : timeOfAll(this.#cacheServer))
   }
 
   async end (): Promise<void> {

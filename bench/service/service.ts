@@ -1,88 +1,94 @@
-// A web shop's API (Express, PostgreSQL, four workers) without a cache, with one in each process, with groupcache, and with Redis:
-// what each does for the shop, and what visitors notice of a deploy.
+// The command `npm run bench -- service`: a web shop's API (Express, PostgreSQL, four workers) with each cache.
 
 import { parseArgs } from 'node:util'
 import { MissingError } from '../contestants/contestant.js'
 import { describeMachine, machineLine } from '../suite/machine.js'
-import { missingLine } from '../suite/rounds.js'
 import { CACHES } from './caches.js'
-import { FULL, measure, SHORT } from './plan.js'
+import { measure } from './plan.js'
 import { openShops } from './shops.js'
 import { shopTable } from './table.js'
 import type { CacheName } from './caches.js'
-import type { Plan } from './plan.js'
 
-const SERVICE_HELP = `A web shop's API with each cache, as fast as it goes, and while its workers are replaced.
+const DEFAULT_CACHES = 'groupcache,Redis,bentocache'
+
+const HELP = `Runs a web shop's API with each cache: at full speed, at a steady rate, and while its workers are replaced.
+Prints a Markdown table after at most about five minutes.
 
   npm run bench -- service [options]
 
-  --only CACHES    some of ${CACHES.join(',')}; default: all
-  --rounds COUNT   of each measurement; default: ${FULL.rounds}, which take 12 minutes
-  --quick          one deploy alone: a minute
-  --rate NUMBER    requests a second at a steady rate; default: ${FULL.rate}. Fewer where the machine has other work to do
-  --seed NUMBER    of the traffic
-  --help           this
+  --only CACHES    some of ${CACHES.join(',')}; default: ${DEFAULT_CACHES}
+  --scale NUMBER   multiplies the number of requests; default: 1
+  --seed NUMBER    of the traffic; default: 7
+  --help           prints this text
 
-It needs PostgreSQL and redis-server; on Debian: apt-get install postgresql redis-server
+It needs PostgreSQL, Redis and bentocache. On Debian:
+  apt-get install postgresql redis-server
+  npm install --prefix bench/service/bentocache
 `
 
-interface ServiceOptions { only: CacheName[], plan: Plan, seed: number }
+interface ServiceOptions { only: CacheName[], scale: number, seed: number }
 
 export async function runService (args: string[]): Promise<void> {
   let options: ServiceOptions | 'help'
   try {
-    options = read(args)
+    options = readOptions(args)
   } catch (err) {
-    console.error(`${(err as Error).message}\nnpm run bench -- service --help lists what there is`)
+    console.error(`${(err as Error).message}\nnpm run bench -- service --help lists the options`)
     process.exitCode = 2
     return
   }
   if (options === 'help') {
-    console.log(SERVICE_HELP)
+    console.log(HELP)
     return
   }
-  const { only, plan, seed } = options
-  console.log(`${machineLine(await describeMachine())}; medians of ${plan.rounds} rounds at ${plan.rate} requests a second, seed ${seed}\n`)
-  const opened = await openShops(only, seed).catch((err: unknown) => {
-    if (!(err instanceof MissingError)) throw err
-    console.log(missingLine('all', err.message))
-  })
-  if (opened === undefined) return
-  const { shops, queries, missing } = opened
   try {
-    const figures = await measure(shops, queries, plan, what => { console.error(what) })
-    console.log(shopTable(figures))
-    for (const [name, why] of missing) console.log(missingLine(name, why))
+    await run(options)
+  } catch (err) {
+    if (!(err instanceof MissingError)) throw err
+    console.error(err.message)
+    process.exitCode = 1
+  }
+}
+
+async function run ({ only, scale, seed }: ServiceOptions): Promise<void> {
+  const machine = machineLine(await describeMachine())
+  const opened = await openShops(only, seed)
+  try {
+    const figures = await measure(opened.shops, opened.queries, scale, phase => { console.error(`${phase} …`) })
+    const requests = (['cold', 'warmUp', 'warm'] as const).map(phase => figures[0]?.[phase].requests)
+    console.log(`\n${machine}; seed ${seed}; requests to each shop (cold, warm-up, warm): ${requests.join(', ')}\n`)
+    console.log(shopTable(only, figures))
+    for (const [i, { cold, warmUp, warm, steady }] of figures.entries()) {
+      const failed = cold.failed + warmUp.failed + warm.failed + steady.failed
+      if (failed === 0) continue
+      console.error(`${only[i]}: ${failed} requests failed although no worker was restarted, so its figures are not valid`)
+      process.exitCode = 1
+    }
   } finally {
     await opened.end()
   }
 }
 
-/** @throws TypeError or RangeError, naming what was expected and what came */
-function read (args: string[]): ServiceOptions | 'help' {
+/** @throws TypeError or RangeError that names the expected and the actual value */
+function readOptions (args: string[]): ServiceOptions | 'help' {
   const { values } = parseArgs({
     args,
     options: {
-      only: { type: 'string', default: CACHES.join(',') },
-      rounds: { type: 'string' },
-      rate: { type: 'string' },
-      quick: { type: 'boolean', default: false },
+      only: { type: 'string', default: DEFAULT_CACHES },
+      scale: { type: 'string', default: '1' },
       seed: { type: 'string', default: '7' },
       help: { type: 'boolean', default: false }
     }
   })
   if (values.help) return 'help'
-  const plan = values.quick ? SHORT : FULL
-  return { only: values.only.split(',').map(cache), plan: { ...plan, rounds: wholeNumber('--rounds', values.rounds ?? String(plan.rounds)), rate: wholeNumber('--rate', values.rate ?? String(plan.rate)) }, seed: wholeNumber('--seed', values.seed) }
+  const scale = Number(values.scale)
+  if (!(scale >= 0.01 && scale <= 100)) throw new RangeError(`--scale: expected a number from 0.01 to 100, got ${JSON.stringify(values.scale)}`)
+  if (!/^[1-9]\d{0,5}$/.test(values.seed)) throw new RangeError(`--seed: expected a whole number from 1 to 999999, got ${JSON.stringify(values.seed)}`)
+  return { only: values.only.split(',').map(cacheNamed), scale, seed: Number(values.seed) }
 }
 
-function cache (text: string): CacheName {
-  const found = CACHES.find(name => name.includes(text) && text !== '')
+function cacheNamed (text: string): CacheName {
+  const found = CACHES.find(name => name.toLowerCase() === text.toLowerCase())
   if (found === undefined) throw new RangeError(`--only: expected some of ${CACHES.join(',')}, got ${JSON.stringify(text)}`)
   return found
-}
-
-function wholeNumber (flag: string, text: string): number {
-  if (!/^[1-9]\d{0,5}$/.test(text)) throw new RangeError(`${flag}: expected a whole number from 1 to 999999, got ${JSON.stringify(text)}`)
-  return Number(text)
 }

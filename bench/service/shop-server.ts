@@ -3,7 +3,6 @@
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { stopOnSignals } from 'groupcache'
 import { openCache } from './caches.js'
 import { Database } from './database.js'
 import { createShop } from './shop.js'
@@ -67,11 +66,9 @@ async function worker (settings: ShopSettings): Promise<void> {
   cluster.worker?.on('error', () => { process.exit() })
   const cache = await openCache(settings.cache, settings)
   const server = createServer(createShop(cache, new Database(settings.databaseUrl)))
-  // each worker of a cluster gets the same free port
-  server.listen(0, '127.0.0.1')
 
   // each as its users write it
-  if (settings.cache === 'groupcache') stopOnSignals(cache, { server })
+  if (settings.cache === 'groupcache') (await import('groupcache')).stopOnSignals(cache, { server })
   else {
     process.once('SIGTERM', () => {
       server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
@@ -82,4 +79,6 @@ async function worker (settings: ShopSettings): Promise<void> {
       })
     })
   }
+  // all workers of node:cluster get the same free port
+  server.listen(0, '127.0.0.1')
 }

@@ -1,5 +1,6 @@
-// Starts the shops, each with its cache, in front of one database; everything is on this machine and ends with this process.
+// Starts one shop for each cache, in front of one database. Everything runs on loopback, and ends with this process.
 
+import { existsSync } from 'node:fs'
 import { ServerProcess } from '../contestants/server-process.js'
 import { MissingError } from '../contestants/contestant.js'
 import { compile } from '../../examples/demo/compile.js'
@@ -8,48 +9,55 @@ import { RunningShop } from './running-shop.js'
 import type { CacheName } from './caches.js'
 
 export interface Shops {
-  readonly shops: Map<CacheName, RunningShop>
+  /** In the order of the names. */
+  readonly shops: RunningShop[]
   readonly queries: QueryCount
-  /** Why a shop is not there. */
-  readonly missing: Map<CacheName, string>
   end (): Promise<void>
 }
 
 export const WORKERS = 4
 
-/** @throws MissingError without PostgreSQL */
+const BENTOCACHE = new URL('./bentocache/', import.meta.url)
+
+/**
+ * @param seed - of the traffic; all shops get the same requests
+ * @throws MissingError without PostgreSQL, or without what one of the caches needs
+ */
 export async function openShops (names: readonly CacheName[], seed: number): Promise<Shops> {
+  if (names.includes('bentocache') && !existsSync(new URL('node_modules/bentocache', BENTOCACHE))) {
+    throw new MissingError('no bentocache; run: npm install --prefix bench/service/bentocache')
+  }
   const ends: Array<() => Promise<void>> = []
   const end = async (): Promise<void> => { for (const each of ends.splice(0).reverse()) await each() }
-  const server = async (name: 'postgres' | 'redis'): Promise<string> => {
-    const process = new ServerProcess(name)
-    ends.push(() => process.end())
-    return process.ask({})
+  const startServer = async (name: 'postgres' | 'redis'): Promise<{ address: string, pid: number }> => {
+    const server = new ServerProcess(name)
+    ends.push(() => server.end())
+    return { address: await server.ask({}), pid: server.pid }
   }
   try {
-    const databaseUrl = await server('postgres')
+    const { address: databaseUrl } = await startServer('postgres')
     await fillDatabase(databaseUrl)
     const queries = new QueryCount(databaseUrl)
     await queries.open()
     ends.push(() => queries.close())
 
-    const missing: Shops['missing'] = new Map()
-    const shops: Shops['shops'] = new Map()
-    let redisPort = 0
-    if (names.includes('ioredis + Redis')) {
-      await server('redis').then(port => { redisPort = Number(port) }, (err: Error) => {
-        if (!(err instanceof MissingError)) throw err
-        missing.set('ioredis + Redis', err.message)
-      })
-    }
     const program = await compile(new URL('./shop-server.ts', import.meta.url))
+    const shops: RunningShop[] = []
     for (const [i, cache] of names.entries()) {
-      if (missing.has(cache)) continue
-      const shop = await RunningShop.start(program, { cache, databaseUrl, redisPort, workers: WORKERS, cluster: `shop-${process.pid}-${i}` }, seed + i)
+      // each shop has its own Redis, whose CPU time counts as the shop's
+      const redis = cache === 'Redis' || cache === 'bentocache' ? await startServer('redis') : undefined
+      const shop = await RunningShop.start(program, {
+        cache,
+        databaseUrl,
+        workers: WORKERS,
+        cluster: `shop-${process.pid}-${i}`,
+        redisPort: Number(redis?.address ?? 0),
+        bentocacheUrl: new URL('connect.js', BENTOCACHE).href
+      }, seed, redis?.pid)
       ends.push(() => shop.end())
-      shops.set(cache, shop)
+      shops.push(shop)
     }
-    return { shops, queries, missing, end }
+    return { shops, queries, end }
   } catch (err) {
     await end()
     throw err

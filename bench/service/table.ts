@@ -1,26 +1,27 @@
-// The figures as they stand in docs/performance.md.
+// Formats the figures as the Markdown table of docs/performance.md.
 
+import { RATE } from './plan.js'
 import type { Figures } from './plan.js'
 
-/** Each row, the figure without which it is left out, and its cells. */
-const ROWS: Array<[string, keyof Figures, (figures: Figures) => string]> = [
-  ['requests a second, as fast as it goes', 'rate', ({ rate }) => whole(rate)],
-  ['processor time of the workers for a request', 'cost', ({ cost }) => Number.isNaN(cost) ? '–' : `${cost.toFixed(2)} ms`],
-  ['queries for 1,000 requests', 'queries', ({ queries }) => whole(queries)],
-  ['at a steady rate: median, 99th percentile', 'median', ({ median, p99 }) => `${ms(median)}, ${ms(p99)}`],
-  ['a cart is changed: median, as fast as it goes, and at a steady rate', 'change', ({ fastChange, change }) => `${ms(fastChange)}, ${ms(change)}`],
-  ['**all four workers replaced, one after the other**: time, processor time', 'replaced', ({ replaced, replacedCost }) => `${seconds(replaced)}, ${seconds(replacedCost)}`],
-  ['… 99th percentile meanwhile, failed requests', 'replaced', ({ replacedP99, replacedFailed }) => `${ms(replacedP99)}, ${replacedFailed}`],
-  ['one killed and started again: 99th percentile, failed requests', 'killedP99', ({ killedP99, killedFailed }) => `${ms(killedP99)}, ${killedFailed}`],
-  ['carts that were out of date', 'stale', ({ stale }) => whole(stale)]
+const ROWS: Array<[string, (figures: Figures) => string]> = [
+  ['Requests per second', ({ warm }) => whole(warm.perSecond)],
+  ['CPU time per request, warm', ({ warm }) => cpu(warm.cpu)],
+  ['CPU time per request, cold', ({ cold }) => cpu(cold.cpu)],
+  ['Database queries per 1,000 requests, warm', ({ warm }) => whole(warm.queries)],
+  [`Latency at ${RATE} requests per second: median, p99`, ({ steady }) => `${ms(steady.median)}, ${ms(steady.p99)}`],
+  ['Rolling restart: duration, p99', ({ deploy }) => `${(deploy.duration / 1_000).toFixed(1)} s, ${ms(deploy.p99)}`],
+  ['One worker killed: p99', ({ kill }) => ms(kill.p99)],
+  ['Failed requests: rolling restart, kill', ({ deploy, kill }) => `${deploy.failed}, ${kill.failed}`],
+  ['Stale reads', ({ cold, warmUp, warm, steady, deploy, kill }) => whole(cold.stale + warmUp.stale + warm.stale + steady.stale + deploy.stale + kill.stale)]
 ]
 
-export function shopTable (shops: ReadonlyMap<string, Figures>): string {
+/** @param shops - the figures of each of `names` */
+export function shopTable (names: readonly string[], shops: readonly Figures[]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
   return [
-    line(['', ...shops.keys()]),
-    `|---|${'---:|'.repeat(shops.size)}`,
-    ...ROWS.filter(([, figure]) => [...shops.values()].every(figures => figure in figures)).map(([name, , cell]) => line([name, ...[...shops.values()].map(cell)]))
+    line(['', ...names]),
+    `|---|${'---:|'.repeat(names.length)}`,
+    ...ROWS.map(([name, cell]) => line([name, ...shops.map(cell)]))
   ].join('\n')
 }
 
@@ -28,8 +29,8 @@ function whole (figure: number): string {
   return Math.round(figure).toLocaleString('en')
 }
 
-function seconds (ms: number): string {
-  return Number.isNaN(ms) ? '–' : `${(ms / 1_000).toFixed(1)} s`
+function cpu (time: number): string {
+  return Number.isNaN(time) ? '–' : `${time.toFixed(2)} ms`
 }
 
 function ms (time: number): string {

@@ -10,20 +10,21 @@ const TIMEOUT = 20_000
 const KEPT = 40
 /** Requests under way at a steady rate: more wait until some are answered, so that a shop that cannot keep up is not buried. */
 const MOST_OPEN = 1_000
+/** Error codes of a connection that its worker has closed. */
+const CLOSED = ['ECONNRESET', 'EPIPE', 'UND_ERR_SOCKET']
 const VISITORS = 2_000
 /** Products that a visitor puts in the cart again and again. */
 const FAVOURITES = 3
 
-/** What a time of traffic came to. */
+/** The result of a period of traffic. */
 export interface Visits {
   seconds: number
-  /** Milliseconds that each request took, the shortest first. */
-  took: Float64Array
-  /** The same of requests that change a cart. */
-  changes: Float64Array
-  /** How many failed, by the reason. */
-  failures: Map<string, number>
-  /** Carts that were older than a change that was over when they were asked for. */
+  /** Milliseconds that each request took. */
+  took: number[]
+  failed: number
+  /** Requests that were sent again because their connection was closed, as a load balancer does. */
+  retried: number
+  /** Carts that lacked a change which had been acknowledged before they were requested. */
   stale: number
 }
 
@@ -41,7 +42,7 @@ export class Visitors {
   readonly #quantities = new Map<string, number>()
   /** Lines that are being changed, or whose change failed: in the end they may have either quantity. */
   readonly #unknown = new Set<string>()
-  #visits = { took: [] as number[], changes: [] as number[], failures: new Map<string, number>(), stale: 0 }
+  #visits = { took: [] as number[], failed: 0, retried: 0, stale: 0 }
 
   /** @param name - of the visitors, whose carts are their own */
   constructor (port: number, name: string, seed: number) {
@@ -53,15 +54,16 @@ export class Visitors {
     this.#words = zipf(WORDS[0].length * WORDS[1].length * WORDS[2].length, 1, this.#random)
   }
 
-  /** Requests as fast as they are answered, so many at a time, until `isOver`. @param isOver - is told how many have been answered */
-  async rush (inFlight: number, isOver: (answered: number) => boolean): Promise<Visits> {
+  /** Sends `count` requests as fast as they are answered, `inFlight` at a time. */
+  async atFullSpeed (count: number, inFlight: number): Promise<Visits> {
     const began = performance.now()
-    await Promise.all(Array.from({ length: inFlight }, async () => { while (!isOver(this.#visits.took.length)) await this.#visit() }))
+    let sent = 0
+    await Promise.all(Array.from({ length: inFlight }, async () => { while (sent++ < count) await this.#visit() }))
     return this.#end(began)
   }
 
-  /** So many requests a second, however long the answers take, until `isOver`. Waits for the last answers. */
-  async stroll (rate: number, isOver: () => boolean): Promise<Visits> {
+  /** Sends `rate` requests per second, however long the answers take, until `isOver`. Waits for the last answers. */
+  async atRate (rate: number, isOver: () => boolean): Promise<Visits> {
     const began = performance.now()
     const open = new Set<Promise<void>>()
     for (let sent = 0; !isOver();) {
@@ -80,9 +82,9 @@ export class Visitors {
   }
 
   #end (began: number): Visits {
-    const { took, changes, ...rest } = this.#visits
-    this.#visits = { took: [], changes: [], failures: new Map(), stale: 0 }
-    return { ...rest, seconds: (performance.now() - began) / 1_000, took: Float64Array.from(took).sort(), changes: Float64Array.from(changes).sort() }
+    const visits = { ...this.#visits, seconds: (performance.now() - began) / 1_000 }
+    this.#visits = { took: [], failed: 0, retried: 0, stale: 0 }
+    return visits
   }
 
   async #visit (): Promise<void> {
@@ -95,14 +97,9 @@ export class Visitors {
       else if (what < 0.9) await this.#get(`/categories/${this.#category()}/${Math.floor(this.#random() ** 3 * 5)}`)
       else if (what < 0.95) await this.#get(`/search/${this.#threeWords()}`)
       else if (what < 0.99 || this.#unknown.has(line)) await this.#readCart(someone)
-      else {
-        await this.#changeCart(line)
-        this.#visits.changes.push(performance.now() - began)
-      }
+      else await this.#changeCart(line)
     } catch (err) {
-      const { code, message } = err as Error & { code?: string }
-      const reason = code ?? message
-      this.#visits.failures.set(reason, (this.#visits.failures.get(reason) ?? 0) + 1)
+      if (this.#visits.failed++ === 0) console.error(`a request to ${this.#name} failed: ${String(err)}`)
     }
     this.#visits.took.push(performance.now() - began)
   }
@@ -127,6 +124,16 @@ export class Visitors {
   }
 
   async #ask (method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
+    try {
+      return await this.#send(method, path, body)
+    } catch (err) {
+      if (!CLOSED.includes((err as { code?: string }).code ?? '')) throw err
+      this.#visits.retried++
+      return this.#send(method, path, body)
+    }
+  }
+
+  async #send (method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
     const client = this.#connection()
     try {
       const response = await client.request({ method, path, body, headers: body === null ? {} : { 'content-type': 'application/json' } })

@@ -16,7 +16,6 @@ export interface Machine {
   readonly 'lru-cache': string
   /** null: not installed. */
   readonly redis: string | null
-  readonly go: string | null
 }
 
 export async function describeMachine (): Promise<Machine> {
@@ -29,14 +28,13 @@ export async function describeMachine (): Promise<Machine> {
     node: process.versions.node,
     ioredis: await packageVersion('ioredis'),
     'lru-cache': await packageVersion('lru-cache'),
-    redis: await programVersion('redis-server', '--version', /v=(\S+)/),
-    go: await programVersion('go', 'version', /go(\d\S*)/)
+    redis: await programVersion('redis-server', '--version', /v=(\S+)/)
   }
 }
 
 export function machineLine (machine: Machine): string {
-  const { cpu, cores, node, redis, go, ioredis, load } = machine
-  return `${cpu} × ${cores}, load ${load}, Node ${node}, Redis ${redis ?? 'none'}, ioredis ${ioredis}, lru-cache ${machine['lru-cache']}, Go ${go ?? 'none'}`
+  const { cpu, cores, node, redis, ioredis, load } = machine
+  return `${cpu} × ${cores}, load ${load}, Node ${node}, Redis ${redis ?? 'none'}, ioredis ${ioredis}, lru-cache ${machine['lru-cache']}`
 }
 
 async function packageVersion (name: string): Promise<string> {

@@ -16,9 +16,7 @@ export const HELP = `How fast is groupcache, beside what else one could take? Ra
   --json FILE          writes the figures of all rounds there as well
   --help               this
 
-ioredis needs redis-server, Go groupcache needs Go and its package; on Debian:
-  apt-get install redis-server golang-go golang-github-golang-groupcache-dev
-Who is missing is named, and the others run.
+ioredis needs redis-server (on Debian: apt-get install redis-server). Without it, its rows are left out.
 `
 
 export interface BenchOptions {

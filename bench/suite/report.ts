@@ -1,6 +1,6 @@
 // What came out: medians, spread, and our ratio to each contestant beside what is aimed at.
 
-import { median } from '../membership-figures.js'
+import { median } from './median.js'
 import { missingLine } from './rounds.js'
 import { OURS } from './scenarios.js'
 import type { Machine } from './machine.js'

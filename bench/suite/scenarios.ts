@@ -1,7 +1,6 @@
 // What is measured, who takes part, and what is aimed at.
 
 import { openJustStarted, openMinuteOld, openWithoutCache } from '../contestants/cold.js'
-import { openGoGroupcache } from '../contestants/go-groupcache.js'
 import { openGetMany, openGroupcache } from '../contestants/groupcache.js'
 import { openAutoPipelining, openGet, openMgets } from '../contestants/ioredis.js'
 import { openAwaitedLru, openLocalGet, openLru, openPeek } from '../contestants/local.js'
@@ -36,18 +35,18 @@ export interface Scenario {
 
 export const REMOTE_IN_FLIGHT = [1, 16, 64, 256]
 
-const REMOTE_OTHERS = { 'raw TCP': openTcp, ioredis: openGet, 'ioredis, auto-pipelining': openAutoPipelining, 'Go groupcache': openGoGroupcache }
+const REMOTE_OTHERS = { 'raw TCP': openTcp, ioredis: openGet, 'ioredis, auto-pipelining': openAutoPipelining }
 
 /** Both ways of ioredis have the same target: users take the one that is quicker for them. */
-function remoteTargets (tcp: number, ioredis: number, go?: number): Record<string, number> {
-  return { 'raw TCP': tcp, ioredis, 'ioredis, auto-pipelining': ioredis, ...(go === undefined ? {} : { 'Go groupcache': go }) }
+function remoteTargets (tcp: number, ioredis: number): Record<string, number> {
+  return { 'raw TCP': tcp, ioredis, 'ioredis, auto-pipelining': ioredis }
 }
 
 const REMOTE_TARGETS = new Map([
-  [1, remoteTargets(0.75, 0.5, 1)],
-  [16, remoteTargets(0.65, 0.8, 2)],
-  [64, remoteTargets(0.65, 2, 6)],
-  [256, remoteTargets(0.65, 2, 12)]
+  [1, remoteTargets(0.75, 0.5)],
+  [16, remoteTargets(0.65, 0.8)],
+  [64, remoteTargets(0.65, 2)],
+  [256, remoteTargets(0.65, 2)]
 ])
 
 /** @param inFlight - of the remote hits of 100 bytes */
@@ -55,7 +54,7 @@ export function scenarios (only: readonly Part[], inFlight: readonly number[]): 
   const remote = { ours: openGroupcache, others: REMOTE_OTHERS }
   const all: Scenario[] = [
     { part: 'remote', what: 'remote hit, 100 B', size: 100, ...remote, rows: inFlight.map(inFlight => ({ inFlight, targets: REMOTE_TARGETS.get(inFlight) ?? {} })) },
-    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(0.5, 1, 2) }] },
+    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(0.5, 1) }] },
     { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.5, 0.7) }] },
     ...[1, 4].map((owners): Scenario => {
       const [what, other] = owners === 1 ? ['100 keys of one owner', 'ioredis, one mget'] : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MissingError } from '../../bench/contestants/contestant.js'
-import { SHORT, measure } from '../../bench/service/plan.js'
+import { during, throughput } from '../../bench/service/plan.js'
 import { WORKERS, openShops } from '../../bench/service/shops.js'
 import { leaveOut } from '../support/leave-out.js'
 import { SEEDS } from '../support/seeds.js'
@@ -27,14 +27,15 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
   })
   after(() => opened?.end())
 
-  it(`answers 99 of 100 within the time of ${MOST_SWAPS} swaps of a worker without a cache, fails next to none, and shows no old cart; seed ${SEED}`, async () => {
+  it(`keeps its p99 below ${MOST_SWAPS} swaps of a worker without a cache, fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
     const { shops, queries } = opened as Shops
-    const swap = await (shops.get('no cache') as RunningShop).replaceAll() / WORKERS
-    const plan = { ...SHORT, rate: REQUESTS_PER_SWAP / swap * 1_000 }
-    const figures = (await measure(new Map([['groupcache', shops.get('groupcache') as RunningShop]]), queries, plan, () => {})).get('groupcache')
-    console.log(`    a swap takes ${swap.toFixed(0)} ms; replaced after ${figures?.replaced.toFixed(0)} ms; 99th percentile ${figures?.replacedP99.toFixed(0)} ms, ${figures?.replacedFailed} failed`)
-    expect(figures?.stale).to.equal(0)
-    expect(figures?.replacedP99).to.be.below(MOST_SWAPS * swap)
-    expect(figures?.replacedFailed).to.be.at.most(5)
+    const [uncached, shop] = shops as [RunningShop, RunningShop]
+    const swap = await uncached.replaceAll() / WORKERS
+    await throughput([shop], queries, { requests: 4_000, seconds: 60 })
+    const { duration, p99, failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replaceAll())
+    console.log(`    a swap takes ${swap.toFixed(0)} ms; replaced after ${duration.toFixed(0)} ms; p99 ${p99.toFixed(0)} ms, ${failed} failed, ${retried} retried`)
+    expect(stale).to.equal(0)
+    expect(p99).to.be.below(MOST_SWAPS * swap)
+    expect(failed + retried).to.be.at.most(5)
   })
 })

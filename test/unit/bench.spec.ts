@@ -2,9 +2,11 @@
 
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { EventEmitter, once } from 'node:events'
 import { pickKeys } from '../../bench/contestants/contestant.js'
 import { askOnce, inChunks, inLoops } from '../../bench/contestants/loops.js'
 import { frameReader, frameWriter } from '../../bench/contestants/tcp-frames.js'
+import { Writes } from '../../bench/deploy-writes.js'
 import { readOptions } from '../../bench/suite/options.js'
 import { Progress } from '../../bench/suite/progress.js'
 import { missingLines, reportRow, table, toJson } from '../../bench/suite/report.js'
@@ -45,7 +47,6 @@ describe('the scenarios of the bench', () => {
       expect(others).to.include.members(Object.keys(row.targets))
     }
     expect(rows.map(({ row }) => row.targets['raw TCP'])).to.deep.equal([0.75, 0.65, 0.65, 0.65, undefined, undefined, 0.5, 0.5, ...new Array<undefined>(8).fill(undefined)])
-    expect(rows.map(({ row }) => row.targets['Go groupcache'])).to.deep.equal([1, 2, 6, 12, undefined, undefined, 2, ...new Array<undefined>(9).fill(undefined)])
   })
 
   it('are those that are asked for, and rows without a target beside', () => {
@@ -54,7 +55,7 @@ describe('the scenarios of the bench', () => {
   })
 
   it('are counted in rounds of each contestant, with one that warms up', () => {
-    expect(countRounds(scenarios(['remote'], [1, 64]), { rounds: 3, roundMs: 1 })).to.equal(5 * 2 * 4)
+    expect(countRounds(scenarios(['remote'], [1, 64]), { rounds: 3, roundMs: 1 })).to.equal(4 * 2 * 4)
   })
 })
 
@@ -142,6 +143,25 @@ describe('the loops of the bench', () => {
   })
 })
 
+describe('the writes of the deploy benchmark', () => {
+  it('call a read stale only if it began after the set of a later version had resolved', async () => {
+    const writes = new Writes(1, 7)
+    const sets = new EventEmitter()
+    // the first set resolves at time 100, and the second one fails
+    const stop = writes.start(1_000, () => [{
+      set: async (_key, version) => {
+        if (version === 1) return 100
+        sets.emit('second')
+        return undefined
+      }
+    }])
+    await once(sets, 'second')
+    expect(await stop()).to.equal(2)
+    const isStale = (version: number, began: number): boolean => writes.staleAmong([{ key: 'key 0', version, began }]).length > 0
+    expect([isStale(0, 99), isStale(0, 101), isStale(1, 101), isStale(2, 101)]).to.deep.equal([false, true, false, false])
+  })
+})
+
 describe('the report of the bench', () => {
   const row = reportRow({
     scenario: { part: 'remote', what: 'remote hit', size: 100 },
@@ -167,7 +187,7 @@ describe('the report of the bench', () => {
   })
 
   it('writes all rounds, the machine, the date and the options', () => {
-    const machine = { cpu: 'c', cores: 2, system: 's', load: 0, node: '20', ioredis: '6', 'lru-cache': '11', redis: null, go: null }
+    const machine = { cpu: 'c', cores: 2, system: 's', load: 0, node: '20', ioredis: '6', 'lru-cache': '11', redis: null }
     const options = { quick: true, only: PARTS, inFlight: [1], rounds: 3, roundMs: 5, json: 'x' }
     const read = JSON.parse(toJson([row], machine, new Date(0), options)) as unknown
     expect(read).to.deep.equal({ date: '1970-01-01T00:00:00.000Z', machine, options, rows: JSON.parse(JSON.stringify([row])) as unknown })

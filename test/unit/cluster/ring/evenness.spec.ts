@@ -1,10 +1,10 @@
 // The shares that members get. Of the ring itself slot by slot; of each kind of keys by a sample, with a fixed seed: other
-// samples would once in a while be above any limit. `npm run build && node --import tsx bench/ring.ts` takes a million keys of each.
+// samples would once in a while be above any limit.
 
 import { expect } from 'chai'
 import { SLOTS, HashRing, hash32 } from '../../../../src/cluster/ring/hash-ring.js'
-import { keyFamilies, memberNames } from '../../../../bench/ring/keys.js'
-import type { Family } from '../../../../bench/ring/keys.js'
+import { keyFamilies, memberNames } from '../../../support/key-families.js'
+import type { Family } from '../../../support/key-families.js'
 
 const SEED = 20_240_601
 const KEYS = 100_000
