@@ -45,7 +45,7 @@ describe('the documents', () => {
       const parts = [...says.matchAll(/`([^`]+)`/g)].flatMap(([, text = '']) => text.split('…')).map(part => part.trim()).filter(part => /\w{4}/.test(part))
       expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
     }
-    const codes = new Set([...sources.matchAll(/(?:warningOf\(|#once\(|#say\('\w+', |', )'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
+    const codes = new Set([...sources.matchAll(/(?:warn(?:ingOf|Once)?\(|',)\s*'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
     expect(codes.size).to.be.greaterThan(20)
     expect([...codes].filter(code => !manual.includes(`\`${code}\``))).to.deep.equal([])
   })

@@ -2,6 +2,7 @@
 // Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
 // AbortError.
 
+import { NotStartedError } from '@libp2p/interface'
 import type { PeerId } from '@libp2p/interface'
 
 export interface KeyErrorInit {
@@ -42,10 +43,9 @@ export function show (value: unknown): string {
   return typeof value === 'function' ? 'a function' : Object.prototype.toString.call(value)
 }
 
-/** `process.emitWarning`, or a replacement for it. */
-export type Emit = (message: string, options: { type: string, code: string }) => void
-
-export const warnByNode: Emit = (message, options) => { process.emitWarning(message, options) }
+export function notStarted (): Error {
+  return new NotStartedError('the node is not started, or was stopped')
+}
 
 /** How a warning of Node is labelled. Node prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {

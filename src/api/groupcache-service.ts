@@ -11,17 +11,10 @@ import { thisApplication } from '../cluster/applications.js'
 import { Cluster } from '../cluster/cluster.js'
 import { Sources } from '../cluster/discovery/sources.js'
 import { nextLabel, thisMachine } from '../cluster/machine.js'
-import { Readiness, Search } from '../cluster/readiness.js'
+import { Readiness } from '../cluster/readiness.js'
 import { Groups } from '../cluster/store-groups.js'
 import { Monitor } from '../observability/monitor.js'
 import { REMOVE, traced } from '../observability/tracing.js'
-import {
-  warnOfNobodyKeeping,
-  warnOfOtherApplication,
-  warnOfOtherLoader,
-  warnOfRefusal,
-  warnOfTakenName
-} from '../observability/warnings.js'
 import { EVERY_GROUP } from '../rpc/wire/removal.js'
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { NodeMemory } from '../store/node-memory.js'
@@ -30,10 +23,11 @@ import { valuesOfMember } from '../transfer/folder/of-member.js'
 import { folderKeysOf } from '../transport/cluster-security.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { availableMemory } from '../util/available-memory.js'
-import { pause, systemClock } from '../util/clock.js'
+import { systemClock } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
-import { show } from './errors.js'
+import { deduplicated, warnOnce } from '../util/warnings.js'
+import { notStarted, show } from './errors.js'
 import { checkOptions } from './group-handle.js'
 import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
@@ -44,6 +38,7 @@ import type { WideRemoval } from '../invalidation/removal-memory.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { KeptValues } from '../transfer/folder/kept-values.js'
+import type { Timer } from '../util/clock.js'
 import type { Settings } from './settings.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
 import type {
@@ -59,10 +54,8 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** Share of the available memory that a store uses for values. It does nothing else, so it gets more than others. */
 const STORE_SHARE = 1 / 2
-/** Milliseconds within which a member of weight 0 usually finds a member that keeps values. */
-const KEEPERS_WITHIN = 1_500
-/** Milliseconds between two checks for such a member. */
-const KEEPERS_LOOK = 2
+/** Milliseconds within which a client-only member usually finds a member that keeps values. */
+const OWNERS_FOUND_WITHIN = 1_500
 
 /** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
@@ -82,26 +75,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** Values that outlive this process, if the option `folder` is set. */
   readonly #folder: KeptValues | undefined
   readonly #registry: GroupRegistry
+  readonly #readiness: Readiness
   readonly #sources: Sources
   #stopBy = -Infinity
-  #keepersTimer: NodeJS.Timeout | undefined
+  #noOwnersTimer: Timer | undefined
   /** How many callers wait in {@link ready} or {@link removeByTag}. */
   #waiting = 0
   #isLeaving = false
-
-  readonly #search: Search = new Search(
-    systemClock,
-    () => {
-      this.#readiness.recheck()
-    },
-    warnOfRefusal
-  )
-
-  readonly #readiness = new Readiness(
-    () => this.#cluster.core.names,
-    () => this.members.length,
-    this.#search
-  )
 
   readonly #lifecycle = new Lifecycle({
     listen: () => this.#listen(),
@@ -135,28 +115,19 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     })
     this[serviceDependencies] =
       settings.membership === 'manual' ? ['@libp2p/identify'] : ['@libp2p/identify', '@libp2p/pubsub']
-    const application = settings.isNamed ? undefined : thisApplication()
-    this.#cluster = new Cluster({
+    const application = init.cluster === undefined ? thisApplication() : undefined
+    const cluster = this.#cluster = new Cluster({
       components,
-      cluster: settings.cluster,
+      settings,
       application,
-      onOtherApplication: other => { warnOfOtherApplication(application, other) },
-      onOtherLoader: warnOfOtherLoader,
-      name: this.name,
-      label: settings.name === undefined ? this.displayName : undefined,
-      weight: settings.weight,
-      zone: settings.zone,
-      isStore: settings.store,
+      displayName: this.displayName,
       onGroups: () => { this.#registry.onAnnouncement() },
-      since: Date.now(),
-      membership: settings.membership,
-      rpcTimeout: settings.rpcTimeout,
       clock: systemClock,
       random: Math.random,
       log,
       groups,
       observer: monitor.metrics,
-      emitWarning: monitor.log.warn,
+      warn: deduplicated(monitor.log.warn),
       figures: question => monitor.figures.tell(question),
       onDay: day => { monitor.figures.day.take(day) },
       onDismiss: member => { monitor.figures.events.note('dismiss', member) },
@@ -169,10 +140,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()
       },
-      onNameChecked: taken => {
-        if (taken !== undefined) warnOfTakenName(taken)
-        this.#readiness.recheck()
-      },
+      onNameChecked: () => { this.#readiness.recheck() },
       onHandOver: progress => {
         monitor.metrics?.handOver(progress)
         this.safeDispatchEvent('handover:progress', { detail: progress })
@@ -181,14 +149,16 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#folder?.onRing(this.members)
         monitor.onRing()
         this.#registry.compareSettings()
-        this.#lookForKeepers()
+        this.#warnIfNoOwners()
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
+        this.#readiness.recheck()
       }
     })
     const folder = (this.#folder =
       settings.folder === undefined ? undefined : this.#openFolder(settings.folder, application))
-    this.#registry = new GroupRegistry({ settings, groups, memory, cluster: this.#cluster, monitor, folder, log })
-    const { admission } = this.#cluster
+    this.#registry = new GroupRegistry({ settings, groups, memory, cluster, monitor, folder, log })
+    this.#readiness = new Readiness(cluster.core, systemClock)
+    const { follow } = this.#readiness.search
     this.#sources = new Sources({
       discovery: settings.discovery,
       context: {
@@ -197,14 +167,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         log: components.logger.forComponent('groupcache:discovery'),
         components,
         addresses: () => this.multiaddrs,
-        follow: asking => this.#search.follow(asking)
+        follow
       },
       finds: {
         isManual: settings.membership === 'manual',
-        connect: (peer, options) => this.#search.follow(admission.add(peer, { ...options, byUser: false })),
-        isSettled: peer => this.#cluster.known.isSettled(peer),
-        whose: address => this.#cluster.known.whose(address),
-        replace: (peers, keep) => this.#search.follow(admission.replace(peers, keep))
+        connect: (peer, options) => follow(cluster.admission.add(peer, { ...options, byUser: false })),
+        isSettled: peer => cluster.isSettled(peer),
+        whose: address => cluster.whose(address),
+        replace: (peers, keep) => follow(cluster.admission.replace(peers, keep))
       },
       clock: systemClock,
       random: Math.random
@@ -220,11 +190,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       groups: this.#groups,
       storage: diskStorage(resolve(folder, own)),
       keys: folderKeysOf(this.#components.upgrader),
-      hasSearched: () => this.#search.isOver,
+      hasSearched: () => this.#readiness.search.isOver,
       awaitsCodec: group => this.#groups.get(group)?.isOnlyNamed === true,
       moment: () => ({ time: Date.now(), uptime: 1_000 * uptime(), boot: thisMachine() }),
       clock: systemClock,
-      warn: message => { this.#monitor.log.warn(`folder ${show(folder)}: ${message}`, { code: 'GROUPCACHE_FOLDER' }) }
+      warn: message => { this.#monitor.log.warn('GROUPCACHE_FOLDER', `folder ${show(folder)}: ${message}`) }
     })
   }
 
@@ -254,18 +224,21 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
     checkOptions(options, ['signal'])
     const { view, coherence } = this.#cluster.core
-    if (!view.isOpen) throw new NotStartedError('the node is not started, or was stopped')
+    if (!view.isOpen) throw notStarted()
+    await this.#counted(traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }))
+  }
+
+  /** Counts a call as pending until it settles; see {@link isCalled}. */
+  #counted (call: Promise<void>): Promise<void> {
     this.#waiting++
-    await traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }).finally(() => {
-      this.#waiting--
-    })
+    return call.finally(() => this.#waiting--)
   }
 
   // ---- members ----
 
   async addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void> {
     const signal = signalOption('signal', optionsObject<SignalOptions>('options', options, ['signal']).signal)
-    await this.#cluster.admission.add(peer, signal === undefined ? {} : { signal })
+    await this.#cluster.admission.add(peer, { signal })
   }
 
   async removePeer (peer: string | PeerId | Multiaddr): Promise<void> {
@@ -287,16 +260,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const ifThere = booleanOption('ifThere', known.ifThere, false)
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)
-      if (this.#lifecycle.isStopped) throw new NotStartedError('the node is not started, or was stopped')
-      this.#waiting++
-      try {
-        const waiting = this.#readiness.wait(wanted, signal, ifThere)
-        // the search may be over already
-        this.#readiness.recheck()
-        await waiting
-      } finally {
-        this.#waiting--
-      }
+      if (this.#lifecycle.isStopped) throw notStarted()
+      await this.#counted(this.#readiness.wait(wanted, signal, ifThere))
     }
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
     // it counts as ready anyway
@@ -355,15 +320,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   stats (): GroupcacheStats {
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, group.stats()]))
-    const connections = this.members.filter(member => this.#cluster.isConnected(member.peerId)).length
-    return { members: this.members.length, connections, groups }
+    return { members: this.#cluster.view.size, connections: this.#cluster.connections, groups }
   }
 
   figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     return this.#monitor.figuresOf(id, question)
   }
 
-  /** Records where this member's side door listens, so that the pages of other members can show it. */
+  /** Records where this member's HTTP server listens, so that the pages of other members can show it. */
   openDoor (address: string): void {
     this.#monitor.figures.door = address
     this.#monitor.figures.events.count++
@@ -373,7 +337,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#monitor.dismiss(member)
   }
 
-  /** The last `most` removals of a tag or of a whole group that this node was told of, the latest first. */
+  /** The last `most` removals of a tag or of a whole group that this node has heard of, the latest first. */
   wideRemovals (most: number): WideRemoval[] {
     return this.#cluster.core.coherence.removals.wide(most)
   }
@@ -417,36 +381,38 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     //    any more
     if (!await this.#cluster.join()) return
     await this.#sources.start()
-    this.#search.begin(this.#settings.discovery.length > 0)
-    this.#lookForKeepers()
+    this.#readiness.search.begin(this.#settings.discovery.length > 0)
+    this.#warnIfNoOwners()
   }
 
   /**
-   * In a member of weight 0: resolves when it sees a member that keeps values, or its search is over. An earlier get
+   * In a client-only member: resolves when it sees a member that keeps values, or its search is over. An earlier get
    * would load a value that the cluster already has.
    */
-  async metKeepers (): Promise<void> {
-    while (
-      this.#settings.weight === 0 &&
-      !this.#lifecycle.isStopped &&
-      !this.#search.isOver &&
-      !this.#cluster.view.hasKeepers
-    ) {
-      await pause(systemClock, KEEPERS_LOOK)
-    }
+  async ownersFound (): Promise<void> {
+    if (this.#settings.weight > 0) return
+    await this.#readiness.until(() => this.#readiness.search.isOver || this.#cluster.view.hasKeepers)
   }
 
   /**
-   * Warns if all members have weight 0, because they share no values then. Waits first: that is normal for a moment at
-   * a start or a deploy.
+   * Warns if all members are client-only, because they share no values then. Waits first: that is normal for a moment
+   * during a start or a deploy.
    */
-  #lookForKeepers (): void {
-    clearTimeout(this.#keepersTimer)
+  #warnIfNoOwners (): void {
+    systemClock.clearTimeout(this.#noOwnersTimer)
     if (this.#settings.weight > 0 || this.#cluster.view.hasKeepers || this.#isLeaving) return
-    this.#keepersTimer = setTimeout(() => {
-      if (this.#search.isOver) warnOfNobodyKeeping(this.cluster)
-      else this.#lookForKeepers()
-    }, KEEPERS_WITHIN).unref()
+    this.#noOwnersTimer = systemClock.setTimeout(() => {
+      if (!this.#readiness.search.isOver) {
+        this.#warnIfNoOwners()
+        return
+      }
+      warnOnce(
+        'GROUPCACHE_NOBODY_KEEPS',
+        `no member of cluster ${show(this.cluster)} keeps values, because all reachable members have ` +
+          '`weight: 0`. Each process loads and keeps its own values, and removals and sets are rejected: start a ' +
+          'member with another `weight`, or a store, with `groupcache store` or `createGroupcache({ store: true })`'
+      )
+    }, OWNERS_FOUND_WITHIN)
   }
 
   async #leave (): Promise<void> {
@@ -456,9 +422,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     if (this.#folder !== undefined && this.#cluster.view.isOpen) {
       await this.#folder.restored(Math.min(SETTLE_PATIENCE, this.#settings.handOver.timeout / 2))
     }
-    this.#search.stop()
+    this.#readiness.search.stop()
     this.#isLeaving = true
-    clearTimeout(this.#keepersTimer)
+    systemClock.clearTimeout(this.#noOwnersTimer)
     await this.#sources.stop()
     await Promise.all([
       this.#monitor.leave(),
@@ -486,7 +452,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     for (const group of this.#groups.values()) group.close()
   }
 
-  /** Goes without a goodbye, and hands over nothing. To be followed by {@link stop}. */
+  /** Leaves without notifying anyone, and hands over nothing. Call {@link stop} next. */
   protected async abandon (): Promise<void> {
     if (!this.#lifecycle.abandon()) return
     this.#isLeaving = false
@@ -497,7 +463,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** How `console.log` shows it. */
   [inspect.custom] (): string {
-    return `Groupcache { cluster: ${show(this.cluster)}, name: ${show(this.name)}, members: ${this.members.length}, groups: ${[...this.#groups.keys()].map(show).join(', ')} }`
+    return `Groupcache { cluster: ${show(this.cluster)}, name: ${show(this.name)}, members: ${this.members.length}, ` +
+      `groups: ${[...this.#groups.keys()].map(show).join(', ')} }`
   }
 
   /** How a JSON logger shows it. */

@@ -1,4 +1,4 @@
-// The options of a node, checked, with their defaults.
+// Checks the options of a node, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
@@ -13,8 +13,8 @@ import { bootstrap } from '../cluster/discovery/bootstrap.js'
 import { dns } from '../cluster/discovery/dns.js'
 import { host, mdns } from '../cluster/discovery/mdns.js'
 import { pull } from '../cluster/discovery/pull.js'
-import { warningOf } from './errors.js'
-import { MAX_WEIGHT, MIN_WEIGHT } from '../cluster/membership/member-record.js'
+import { warnOnce } from '../util/warnings.js'
+import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../cluster/membership/member-record.js'
 import { TIMINGS } from '../cluster/membership/detector.js'
 import {
   booleanOption,
@@ -37,42 +37,46 @@ import type {
   TimingPreset
 } from './types/groupcache.js'
 
-export interface Settings {
-  cluster: string
-  /** Whether the user named the cluster. */
-  isNamed: boolean
+/** How each option is checked, and what its default is. A new option needs a line here, and one in GroupcacheInit. */
+const OPTIONS = {
+  cluster: value => value === undefined ? DEFAULT_CLUSTER : untrimmed('cluster', nameOption('cluster', value)),
   /** undefined = the peer id */
-  name: string | undefined
-  weight: number
-  /** undefined = the user did not name one */
-  zone: string | undefined
-  store: boolean
-  discovery: readonly Discovery[]
-  membership: 'manual' | Timing
-  rpcTimeout: number
-  handOver: { timeout: number, maxBytes: number }
+  name: value => value === undefined ? undefined : nameOption('name', value),
+  weight: weightOption,
+  zone: zoneOption,
+  store: value => booleanOption('store', value, false),
+  discovery: discoveryOption,
+  membership: membershipOption,
+  rpc: value => {
+    const { timeout } = optionsObject<RpcInit>('rpc', value, ['timeout'])
+    return { timeout: durationOption('rpc.timeout', timeout, DEFAULT_RPC_TIMEOUT, 10) }
+  },
+  handOver: value => {
+    const { timeout, maxBytes } = optionsObject<HandOverInit>('handOver', value, ['timeout', 'maxBytes'])
+    return {
+      timeout: durationOption('handOver.timeout', timeout, DEFAULT_HAND_OVER_TIMEOUT, 0),
+      maxBytes: sizeOption('handOver.maxBytes', maxBytes, { fallback: DEFAULT_HAND_OVER_BYTES, min: 0, integer: false })
+    }
+  },
   /** undefined = derived from the memory available to the process */
-  maxBytes: number | undefined
-  /** Where values outlive their process; undefined = nowhere. */
-  folder: string | undefined
-  /** undefined = warnings of Node */
-  log: GroupcacheLog | false | undefined
-}
+  maxBytes: value => value === undefined ? undefined : sizeOption('maxBytes', value, { fallback: 0, min: 1024 }),
+  folder: folderOption,
+  /** undefined = Node.js warnings */
+  log: logOption
+} satisfies { [Name in keyof Required<GroupcacheInit>]: (value: GroupcacheInit[Name]) => unknown }
 
-export const INIT_OPTIONS = [
-  'cluster',
-  'name',
-  'weight',
-  'zone',
-  'store',
-  'discovery',
-  'membership',
-  'rpc',
-  'handOver',
-  'maxBytes',
-  'folder',
-  'log'
-] as const satisfies ReadonlyArray<keyof GroupcacheInit>
+export type Settings = { readonly [Name in keyof typeof OPTIONS]: ReturnType<typeof OPTIONS[Name]> }
+
+export const INIT_OPTIONS = Object.keys(OPTIONS) as Array<keyof Settings>
+
+/** @throws InvalidParametersError that names the option, what was expected and what was given */
+export function settingsOf (init: GroupcacheInit): Settings {
+  const known = optionsObject<GroupcacheInit>('options', init, INIT_OPTIONS)
+  if (known.store === true && known.weight === 0) {
+    refuse('weight', 'more than 0 with store: true, which keeps values', 0)
+  }
+  return Object.fromEntries(INIT_OPTIONS.map(name => [name, OPTIONS[name](known[name] as never)])) as Settings
+}
 
 const PRESETS = Object.keys(TIMINGS) as TimingPreset[]
 const TIMING_OPTIONS = Object.keys(TIMINGS.lan) as Array<keyof Timing>
@@ -84,74 +88,45 @@ const MIN_DURATION = 20
  */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
-/** What files of environment variables and editors leave in a value, and nobody means. The first that fits is named. */
-const LEFTOVERS: ReadonlyArray<readonly [RegExp, string]> = [
+/** Stray characters that .env files and editors leave in a value. The first pattern that matches is reported. */
+const STRAY_CHARACTERS: ReadonlyArray<readonly [RegExp, string]> = [
   [/\r$/, 'ends with a carriage return, as lines of a file from Windows do'],
   [/\n$/, 'ends with a line break'],
   [/^\ufeff/, 'begins with a byte order mark'],
-  [/^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u, 'begins or ends with a blank or an invisible character'],
+  [/^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u, 'begins or ends with whitespace or an invisible character'],
   [/^["'\p{Pi}\p{Pf}„‚].*["'\p{Pi}\p{Pf}]$/u, 'has quotes around it']
 ]
-/** What such a value costs, by option. */
+/** The effect of such characters, by option. */
 const EFFECTS = {
-  cluster: 'members that have the name without that are another cluster, and never meet this one',
-  zone: 'members that have the name without that count as another zone, so both copies of a value may be in one place',
-  folder: 'members that have the path without that use another folder'
+  cluster: 'members that spell the name without it form another cluster, and never meet this one',
+  zone: 'members that spell the name without it count as another zone, so both copies may be in one zone',
+  folder: 'members that spell the path without it use another folder'
 }
-/** The options of one node are checked several times. */
-const warned = new Set<string>()
 
 /**
- * Warns of leftovers in a value, and leaves them there: members of earlier releases do, so trimming would split a
- * cluster during an upgrade.
+ * Warns of stray characters in a value, and leaves them there: members of earlier releases do, so trimming would split
+ * a cluster during an upgrade.
  */
-function asWritten (option: keyof typeof EFFECTS, value: string): string {
-  // plain names skip the patterns, which load tables of Unicode
+function untrimmed (option: keyof typeof EFFECTS, value: string): string {
+  // plain names skip the patterns, which load Unicode tables
   if (/^[\w./-]*$/.test(value)) return value
-  const cause = LEFTOVERS.find(([pattern]) => pattern.test(value))?.[1]
+  const cause = STRAY_CHARACTERS.find(([pattern]) => pattern.test(value))?.[1]
   if (cause === undefined) return value
   const shown = JSON.stringify(value).replaceAll(
     /(?! )[\s\p{Cc}\p{Cf}]/gu,
     letter => `\\u{${(letter.codePointAt(0) as number).toString(16)}}`
   )
-  const message = `${option} ${shown} ${cause}, and is taken as it is: ${EFFECTS[option]}. Correct it where it is set, for all members that have it so`
-  if (!warned.has(message)) process.emitWarning(message, warningOf('GROUPCACHE_ENCODING'))
-  warned.add(message)
+  const message = `${option} ${shown} ${cause}, and is used as it is: ${EFFECTS[option]}. ` +
+    'Correct it where it is set, for all members that have it'
+  // the options of one node are checked several times
+  warnOnce('GROUPCACHE_ENCODING', message, message)
   return value
 }
 
-function zoneOf (zone: unknown): string | undefined {
+function zoneOption (zone: unknown): string | undefined {
   const { GROUPCACHE_ZONE = '' } = process.env
-  if (zone !== undefined) return asWritten('zone', nameOption('zone', zone))
-  return GROUPCACHE_ZONE === '' ? undefined : asWritten('zone', nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE))
-}
-
-/** @throws InvalidParametersError naming the option, what was expected and what came */
-export function settingsOf (init: GroupcacheInit): Settings {
-  const known = optionsObject<GroupcacheInit>('options', init, INIT_OPTIONS)
-  const rpc = optionsObject<RpcInit>('rpc', known.rpc, ['timeout'])
-  const store = booleanOption('store', known.store, false)
-  if (store && known.weight === 0) {
-    throw new InvalidParametersError(
-      'weight: expected more than 0 with store: true, which keeps values, got 0, which only asks'
-    )
-  }
-  return {
-    cluster: known.cluster === undefined ? DEFAULT_CLUSTER : asWritten('cluster', nameOption('cluster', known.cluster)),
-    isNamed: known.cluster !== undefined,
-    name: known.name === undefined ? undefined : nameOption('name', known.name),
-    weight: weightOption(known.weight),
-    zone: zoneOf(known.zone),
-    store,
-    discovery: discoveryOf(known.discovery),
-    membership: membershipOf(known.membership),
-    handOver: handOverOf(known.handOver),
-    maxBytes:
-      known.maxBytes === undefined ? undefined : sizeOption('maxBytes', known.maxBytes, { fallback: 0, min: 1024 }),
-    rpcTimeout: durationOption('rpc.timeout', rpc.timeout, DEFAULT_RPC_TIMEOUT, 10),
-    folder: folderOption(known.folder),
-    log: logOption(known.log)
-  }
+  if (zone !== undefined) return untrimmed('zone', nameOption('zone', zone))
+  return GROUPCACHE_ZONE === '' ? undefined : untrimmed('zone', nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE))
 }
 
 function folderOption (folder: unknown): string | undefined {
@@ -159,19 +134,16 @@ function folderOption (folder: unknown): string | undefined {
     refuse('folder', 'the path of a folder, such as /var/cache/shop', folder)
   }
   // expands `~`, because no shell does that for a path from code or from a settings file
-  return folder === undefined ? undefined : asWritten('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
+  return folder === undefined ? undefined : untrimmed('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
-function weightOption (weight: number | undefined): number {
-  const isFitting =
-    weight === undefined ||
-    weight === 0 ||
-    (typeof weight === 'number' && weight >= MIN_WEIGHT && weight <= MAX_WEIGHT)
-  if (!isFitting) refuse('weight', `0, which only asks, or a number from ${MIN_WEIGHT} to ${MAX_WEIGHT}`, weight)
-  return weight ?? 1
+function weightOption (weight: unknown = 1): number {
+  return isWeight(weight)
+    ? weight
+    : refuse('weight', `0 (client-only), or a number from ${MIN_WEIGHT} to ${MAX_WEIGHT}`, weight)
 }
 
-function logOption (log: GroupcacheInit['log']): Settings['log'] {
+function logOption (log: GroupcacheInit['log']): GroupcacheInit['log'] {
   const isLog =
     log === undefined ||
     log === false ||
@@ -180,26 +152,18 @@ function logOption (log: GroupcacheInit['log']): Settings['log'] {
   return log
 }
 
-function handOverOf (handOver: HandOverInit | undefined): Settings['handOver'] {
-  const { timeout, maxBytes } = optionsObject<HandOverInit>('handOver', handOver, ['timeout', 'maxBytes'])
-  return {
-    timeout: durationOption('handOver.timeout', timeout, DEFAULT_HAND_OVER_TIMEOUT, 0),
-    maxBytes: sizeOption('handOver.maxBytes', maxBytes, { fallback: DEFAULT_HAND_OVER_BYTES, min: 0, integer: false })
-  }
-}
-
 /**
  * The factories of discovery sources. They and their results are both functions, so a forgotten call needs a check of
  * its own.
  */
-const MAKERS: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
+const FACTORIES: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 
-function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] {
+function discoveryOption (discovery: Discovery[] | undefined): readonly Discovery[] {
   if (discovery === undefined) return [mdns()]
   if (!Array.isArray(discovery) || ![...discovery].every(source => typeof source === 'function')) {
     refuse('discovery', 'an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn)', discovery)
   }
-  const uncalled = discovery.find(source => MAKERS.includes(source))
+  const uncalled = discovery.find(source => FACTORIES.includes(source))
   if (uncalled !== undefined) {
     throw new InvalidParametersError(
       `discovery: expected a source, which is what ${uncalled.name}(…) returns, got the function ${uncalled.name} itself`
@@ -208,7 +172,7 @@ function discoveryOf (discovery: Discovery[] | undefined): readonly Discovery[] 
   return discovery
 }
 
-function membershipOf (membership: GroupcacheInit['membership']): Settings['membership'] {
+function membershipOption (membership: GroupcacheInit['membership']): 'manual' | Timing {
   if (typeof membership === 'string' && oneOf('membership', membership, ['gossip', 'manual'], 'gossip') === 'manual') {
     return 'manual'
   }
@@ -227,13 +191,12 @@ function membershipOf (membership: GroupcacheInit['membership']): Settings['memb
   }
   const { probeTimeout, suspicionMin, suspicionMax } = timing
   if (suspicionMax < suspicionMin) {
-    throw new InvalidParametersError(
-      `membership.suspicionMax: expected at least suspicionMin, ${suspicionMin}, got ${suspicionMax}`
-    )
+    refuse('membership.suspicionMax', `at least suspicionMin, ${suspicionMin}`, suspicionMax)
   }
   if (2 * probeTimeout + suspicionMin < MIN_DEATH) {
     throw new InvalidParametersError(
-      `membership: expected 2 · probeTimeout + suspicionMin of at least ${MIN_DEATH} ms, got 2 · ${probeTimeout} + ${suspicionMin}: who freezes for less keeps its keys`
+      `membership: expected 2 · probeTimeout + suspicionMin of at least ${MIN_DEATH} ms, ` +
+        `got 2 · ${probeTimeout} + ${suspicionMin}: a member that stalls for less than that must keep its keys`
     )
   }
   return timing

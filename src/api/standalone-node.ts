@@ -22,7 +22,8 @@ import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { functionOption, optionsObject, refuse } from './validation.js'
 import { outside } from '../util/outside.js'
 import { listenByDefault, parseAddress } from '../rpc/addresses.js'
-import { warnOfOpenDoor } from '../observability/warnings.js'
+import { isLoopback } from '../transport/ip-ranges.js'
+import { warnOnce } from '../util/warnings.js'
 import { isForRequests } from '../rpc/wire/frames.js'
 import type {
   GroupcacheComponents,
@@ -58,9 +59,21 @@ async function create (options: GroupcacheOptions): Promise<StandaloneGroupcache
   const transport = tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, listenOpts: OWN_PORT })
   const cache = await buildStandalone({ init, addresses, transport, privateKey, secret, allow, metrics })
   await cache.start()
-  await cache.metKeepers()
-  if (secret === undefined && allow === undefined) warnOfOpenDoor(addresses.listen)
+  await cache.ownersFound()
+  const exposed = secret === undefined && allow === undefined ? addresses.listen.filter(isExposed) : []
+  if (exposed.length > 0) {
+    warnOnce(
+      'GROUPCACHE_NO_SECRET',
+      `anybody who can reach ${exposed.join(', ')} can join this cache, read it and change it: ` +
+        'give all nodes the same `secret`'
+    )
+  }
   return cache
+}
+
+/** Whether other machines may reach an address that is listened on. */
+export function isExposed (address: string): boolean {
+  return /^\/(ip|dns)\w*\/(?!localhost(\/|$))/.test(address) && !isLoopback(parseAddress(address))
 }
 
 function addressesOption (what: string, value: unknown): string[] | undefined {

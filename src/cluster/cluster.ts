@@ -1,39 +1,38 @@
-// Joins the parts that touch the network to the rules: connections and news drive the membership,
-// the membership drives the ring, the ring says which member a group asks.
+// Connects the parts of a member that touch the network to its rules: connections and gossip drive the membership, the
+// membership drives the ring, and the ring says which member a group asks.
 
-import { PROTOCOL_VERSION } from '../util/constants.js'
-import { PeerUnreachableError } from '../api/errors.js'
+import { PeerUnreachableError, show } from '../api/errors.js'
 import { defined } from '../api/validation.js'
-import { GossipLinks } from '../transport/gossipsub.js'
-import { isPresent } from './membership/member-record.js'
-import { TIMINGS } from './membership/detector.js'
-import { TableExchange, newsTopicOf, NewsTopic } from '../rpc/member-news.js'
 import { hostAndPort, memberAddresses, peerIdOf } from '../rpc/addresses.js'
 import { Dialler } from '../rpc/dialler.js'
+import { TableExchange, newsTopicOf, NewsTopic } from '../rpc/member-news.js'
 import { Passage } from '../rpc/passage.js'
 import { requestProtocols } from '../rpc/wire/frames.js'
-import { Admission, KeptAlive, KnownPeers, ManualMembers } from './admission.js'
-import { CachesHere, RefusedPeers, isOutdated } from './applications.js'
-import { RingCore } from './ring-core.js'
 import { handOver, sayGoodbye } from '../transfer/leave.js'
+import { GossipLinks } from '../transport/gossipsub.js'
+import { MAX_MEMBERS, PROTOCOL_VERSION } from '../util/constants.js'
+import { putLast } from '../util/limits.js'
+import { warnOnce } from '../util/warnings.js'
+import { Admission } from './admission.js'
 import { Doorkeeper } from './doorkeeper.js'
 import { tellGroups } from './group-holders.js'
+import { LocalCaches } from './local-caches.js'
 import { thisMachine } from './machine.js'
-import { NetworkWarnings } from './network-warnings.js'
-import { OwnAddresses } from './own-addresses.js'
-import { SharedAddresses } from './shared-addresses.js'
+import { ManualMembership } from './manual-membership.js'
+import { TIMINGS } from './membership/detector.js'
+import { isPresent } from './membership/member-record.js'
 import { Membership } from './membership/membership.js'
+import { OwnAddresses } from './own-addresses.js'
+import { RingCore } from './ring-core.js'
+import { SharedAddresses } from './shared-addresses.js'
 import type { GroupcacheComponents, Timing } from '../api/types/groupcache.js'
-import type { MemberRecord } from './membership/member-record.js'
-import type { MembershipParts } from './membership/membership.js'
-import type { NewsTopicInit } from '../rpc/member-news.js'
-import type { Party } from './network-warnings.js'
 import type { HandOverLimits } from '../transfer/replicator.js'
+import type { Warn } from '../util/warnings.js'
+import type { Whose } from './discovery/address-list.js'
+import type { MemberRecord } from './membership/member-record.js'
 import type { RingCoreInit } from './ring-core.js'
 import type { RosterInit } from './roster.js'
 import type { View } from './view.js'
-import type { Network } from '../rpc/network.js'
-import type { Emit } from '../api/errors.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -46,122 +45,110 @@ const PROBE_SHARE = 0.4
 /** The libp2p node that the member runs in, and the member's settings. */
 export interface ClusterInit
   extends
-  Omit<RosterInit, 'self' | 'isOther'>,
+  Omit<RosterInit, 'self' | 'isOther' | 'isStore'>,
   Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
   components: GroupcacheComponents
-  cluster: string
-  /** The application that this process runs; undefined where the user named the cluster. */
+  /** The options of the node; see api/settings.ts. */
+  settings: {
+    cluster: string
+    name: string | undefined
+    weight: number
+    zone: string | undefined
+    store: boolean
+    membership: 'manual' | Timing
+    rpc: { timeout: number }
+  }
+  /** The application that this process runs; undefined if the user named the cluster. */
   application: string | undefined
-  /** This node has met a process of another application, and neither has a cluster name. */
-  onOtherApplication: (application: string) => void
-  /** Two caches of this process load a group in different ways. */
-  onOtherLoader: (group: string) => void
-  name: string
-  /** Host and pid, if the user gave no `name`. */
-  label: string | undefined
-  weight: number
-  /** The `zone` option. */
-  zone: string | undefined
-  /** When this process took its name; see {@link MemberRecord}. */
-  since: number
-  membership: 'manual' | Timing
-  rpcTimeout: number
+  /** The `name` option, or else host and pid. */
+  displayName: string
   random: () => number
   log: Logger
-  /** @default warnings of Node */
-  emitWarning?: Emit
+  /** Writes a network problem to the operator's log, once for each subject. */
+  warn: Warn
 }
 
 export class Cluster {
   readonly view: View
   readonly admission: Admission
   readonly core: RingCore
-  /** Tells discovery which peers it need not dial. */
-  readonly known: KnownPeers
   readonly #init: ClusterInit
   readonly #dialler: Dialler
   readonly #exchange: TableExchange
   readonly #passage: Passage
+  readonly #membership: Membership | ManualMembership
+  /** The same object as #membership, and its channels, unless the membership is manual. */
+  readonly #gossip: Membership | undefined
   readonly #news: NewsTopic | undefined
   readonly #links: GossipLinks | undefined
-  readonly #gossip: Membership | undefined
-  readonly #manual: ManualMembers | undefined
-  readonly #keptAlive: KeptAlive | undefined
   readonly #shared: SharedAddresses
   readonly #addresses: OwnAddresses
   readonly #doorkeeper: Doorkeeper
-  readonly #warnings: NetworkWarnings
-  readonly #refused: RefusedPeers
-  /** Undefined where the user named the cluster, or its members. */
-  readonly #cachesHere: CachesHere | undefined
+  /** Peers of other applications, and of protocols 1.0 and 1.1. At most MAX_MEMBERS. */
+  readonly #refused = new Map<string, true>()
+  /** Undefined if the user named the cluster, or its members. */
+  readonly #localCaches: LocalCaches | undefined
   #topology: string | undefined
   #handingOver: Promise<void> | undefined
   #isStarted = false
 
   constructor (init: ClusterInit) {
-    const { components, clock, log } = init
-    this.#init = init
-    this.#warnings = new NetworkWarnings(init.label ?? init.name, init.emitWarning)
+    const { components, settings, displayName, clock, random, log, warn } = init
+    const { cluster, name, weight, zone, store: isStore } = settings
     const self = components.peerId.toString()
-    const isManual = init.membership === 'manual'
+    const isManual = settings.membership === 'manual'
     // a peer that the user names becomes a member, whatever it runs
-    const application = isManual ? undefined : init.application
+    const app = isManual ? undefined : init.application
     const record: MemberRecord = {
       id: self,
-      name: init.name,
-      weight: init.weight,
+      name: name ?? self,
+      weight,
       state: 'alive',
       incarnation: 0,
-      since: init.since,
+      since: Date.now(),
       addresses: [],
       machine: thisMachine(),
       lease: 'held',
       ...defined({
-        groups: isManual || init.isStore === true ? undefined : '',
-        app: application,
-        zone: init.zone,
-        label: init.label
+        groups: isManual || isStore ? undefined : '',
+        app,
+        zone,
+        label: name === undefined ? displayName : undefined
       })
     }
-    this.#refused = new RefusedPeers(application, other => {
-      this.#refuse(other)
-    })
-    this.#cachesHere =
-      application === undefined
-        ? undefined
-        : new CachesHere(self, group => {
-          init.onOtherLoader(group)
-          this.core.roster.groupsDiffer()
-        })
-    this.#addresses = new OwnAddresses(init, addresses => {
-      this.#members.readdress(addresses)
-    })
-    const prefix = `/groupcache/${encodeURIComponent(init.cluster)}`
-    this.#dialler = new Dialler({
+    this.#init = init
+    if (app !== undefined) this.#localCaches = new LocalCaches(self, () => { roster.groupsDiffer() })
+    this.#addresses = new OwnAddresses(components, log)
+    const prefix = `/groupcache/${encodeURIComponent(cluster)}`
+    const dialler = this.#dialler = new Dialler({
       self,
       connectionManager: components.connectionManager,
       events: components.events,
-      addressesOf: peer => this.#addressesOf(peer.toString()),
+      addressesOf: peer => {
+        const id = peer.toString()
+        return this.view.get(id)?.multiaddrs ?? memberAddresses(this.#gossip?.addressesOf(id) ?? [], id)
+      },
       isMember: id => this.view.has(id),
       log
     })
-    const timing = init.membership === 'manual' ? TIMINGS.lan : init.membership
+    const timing = settings.membership === 'manual' ? TIMINGS.lan : settings.membership
     this.core = new RingCore({
       ...init,
       self: record,
+      isStore,
       mayJoin: id => !this.#refused.has(id) && init.mayJoin?.(id) !== false,
-      isOther: (id, group) => this.#cachesHere?.isOther(id, group) === true,
+      isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
       takePlace:
-        isManual || init.label === undefined || init.weight === 0 || init.isStore === true
+        isManual || name !== undefined || weight === 0 || isStore
           ? undefined
           : place => this.#gossip?.take(place) ?? Promise.resolve(),
-      membership: () => this.#members,
+      membership: () => this.#membership,
       network: {
         protocols: requestProtocols(prefix),
         relayProtocol: `${prefix}/relay/1.2.0`,
-        timeout: init.rpcTimeout,
-        dialler: this.#dialler,
+        timeout: settings.rpc.timeout,
+        dialler,
         registrar: components.registrar,
         log,
         onSilent: peer => { void this.#passage.look(peer) },
@@ -178,100 +165,109 @@ export class Cluster {
     })
     this.#passage = new Passage({
       protocol: `${prefix}/passage/1.2.0`,
-      dialler: this.#dialler,
+      dialler,
       registrar: components.registrar,
       network,
-      onLargeLost: id => { this.#warnings.largeLost(this.#party(id)) },
+      onLargeLost: id => {
+        warn(
+          'GROUPCACHE_LARGE_PACKETS_LOST',
+          `large packets between ${displayName} and ${this.#describe(id)} are lost, though small ones arrive: check ` +
+            'the MTU of your overlay network or VPN. Until it is fixed, each loads the values of the other itself',
+          this.#nameOf(id)
+        )
+      },
       clock,
       log
     })
     this.view = view
-    this.#exchange = new TableExchange({
+    const exchange = this.#exchange = new TableExchange({
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
-      dialler: this.#dialler,
+      dialler,
       registrar: components.registrar,
-      records: () => this.#members.records(),
+      records: () => this.#membership.records(),
       beforeTelling: peer => this.core.succession.meet(peer.toString()),
       onRecords: (peer, records) => {
-        if (this.#refused.check(records[0] as MemberRecord) === undefined) {
-          this.#gossip?.learn(peer.toString(), records)
-        }
+        if (this.#refusalOf(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)
       },
       network,
       log
     })
     this.admission = new Admission({
-      cluster: init.cluster,
-      self: components.peerId,
+      cluster,
       view,
-      dialler: this.#dialler,
-      exchange: this.#exchange,
+      dialler,
+      exchange,
       network,
       ownAddresses: () => components.addressManager.getAddresses(),
-      isOpen: () => this.view.isOpen,
-      refusal: record => this.#refused.check(record),
+      refusal: record => this.#refusalOf(record),
       admit: (record, byUser) => { this.#admit(record, byUser) },
       expel: id => { this.#expel(id) },
       // with manual membership, a list of addresses says who the members are
-      onElsewhere: isManual ? undefined : (address, id) => { this.#shared.note(address, id) }
+      onForeignAddress: (address, id) => { if (!isManual) this.#shared.note(address, id) }
     })
     this.#shared = new SharedAddresses({
-      dial: address => this.admission.lookAgain(address),
-      isOpen: () => this.view.isOpen,
-      isMember: id => view.has(id),
+      dial: address => this.admission.redial(address),
+      view,
       onShared: (address, members) => {
-        this.#warnings.shared(
-          hostAndPort(address),
-          members.map(id => this.#party(id))
+        warn(
+          'GROUPCACHE_SHARED_ADDRESS',
+          `${hostAndPort(address)} leads to several members, such as ${members.map(this.#nameOf).join(' and ')}, ` +
+            'so they find each other only by chance: discover members by their own addresses, in Kubernetes with a ' +
+            'headless service (`clusterIP: None`), in Docker Swarm with `tasks.NAME`',
+          hostAndPort(address)
         )
       },
       clock,
-      random: init.random
+      random
     })
-    this.known = new KnownPeers({
-      view,
-      roster,
-      admission: this.admission,
-      isManual: init.membership === 'manual',
-      isConnected: peer => this.isConnected(peer)
-    })
-    if (init.membership === 'manual') {
-      this.#manual = new ManualMembers(record, change => {
-        roster.apply(change)
-      })
-      this.#keptAlive = new KeptAlive({
-        members: () => view.others(),
-        ping: (id, timeout) => network.ping(id, timeout),
-        clock
+    if (isManual) {
+      this.#membership = new ManualMembership(record, {
+        clock,
+        ping: (id, timeout) => view.has(id) && network.ping(id, timeout),
+        onChange: change => {
+          roster.apply(change)
+        }
       })
       return
     }
-    const gossip = createGossip({
+    const news = this.#news = new NewsTopic({
       pubsub: components.pubsub,
-      topic: newsTopicOf(init.cluster),
+      topic: newsTopicOf(cluster),
+      log,
+      onNews: (author, record) => {
+        const isRefused = record.id === author ? this.#refusalOf(record) !== undefined : this.#refused.has(author)
+        if (!isRefused) this.#gossip?.hear(author, record)
+      }
+    })
+    this.#membership = this.#gossip = new Membership({
       self: record,
       timing,
       clock,
-      random: init.random,
-      log,
-      dialler: this.#dialler,
-      network,
-      view,
-      exchange: this.#exchange,
-      mayPublish: () => this.core.succession.mayBeAnnounced,
-      isHeard: (author, news) =>
-        !(news.id === author ? this.#refused.check(news) !== undefined : this.#refused.has(author)),
-      onGivenUp: () => {
-        this.core.givenUp()
+      random,
+      transport: {
+        publish: record => { if (this.core.succession.mayBeAnnounced) news.publish(record) },
+        exchange: async id => {
+          try {
+            await exchange.swap(view.peerId(id))
+          } catch (err) {
+            log('table exchange with %s failed - %e', id, err)
+            throw err
+          }
+        },
+        connect: id => dialler.tryConnect(view.peerId(id)),
+        isConnected: id => dialler.isConnected(view.peerId(id)),
+        isCrowded: () => dialler.isCrowded,
+        unreached: id => network.reach.unreached(id),
+        ping: (id, timeout) => network.ping(id, timeout),
+        pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
       },
+      onGivenUp: () => { this.core.givenUp() },
       onChange: change => {
         roster.apply(change)
         // the connection is useless now, and would be mistaken for a live one if the member came back
-        if (change.kind === 'fail') this.#hangUp(change.member.id, 'it does not answer any more')
+        if (change.kind === 'fail') this.#disconnect(change.member.id, 'it no longer answers')
       }
     })
-    this.#gossip = gossip.membership
-    this.#news = gossip.news
     this.#links = new GossipLinks(init)
   }
 
@@ -290,25 +286,25 @@ export class Cluster {
     })
   }
 
-  /** This node begins a group, which is among its `groups` already. */
+  /** This node has created a group, which is among its `groups` already. */
   begin (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     this.core.begin(group)
     this.announceGroups()
-    this.#cachesHere?.begin(group, load)
+    this.#localCaches?.setLoader(group, load)
   }
 
-  /** A group of this node has other settings now. @param load - its first loader, if it had none until now */
+  /** A group of this node has new settings. @param load - its first loader, if it had none until now */
   reconfigured (group: string, load?: (...args: never[]) => unknown): void {
-    if (load !== undefined) this.#cachesHere?.begin(group, load)
+    if (load !== undefined) this.#localCaches?.setLoader(group, load)
     this.core.roster.groupsDiffer()
     this.announceGroups()
   }
 
-  /** Announces this node's groups and their terms, as they are now. */
+  /** Announces this node's groups and their current settings. */
   announceGroups (): void {
-    const { groups, isStore } = this.#init
-    // a store announces no groups, so all members take it to have every group
-    if (isStore !== true) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
+    const { groups, settings } = this.#init
+    // a store announces no groups, so all members assume that it has every group
+    if (!settings.store) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
     void this.core.updateLease()
   }
 
@@ -321,13 +317,12 @@ export class Cluster {
     if (!this.#isStarted) return false
     this.#handingOver = undefined
     this.core.open()
-    this.#cachesHere?.start()
+    this.#localCaches?.start()
     this.#news?.start()
     this.#links?.start()
-    this.#members.start(this.#addresses.current())
-    this.view.put(this.#members.self)
-    this.#addresses.start()
-    this.#keptAlive?.start()
+    this.#membership.start(this.#addresses.current())
+    this.view.put(this.#membership.self)
+    this.#addresses.watch(this.#init.clock, addresses => { this.#membership.readdress(addresses) })
     return true
   }
 
@@ -338,16 +333,16 @@ export class Cluster {
     await this.#handingOver
   }
 
-  /** Hands over what this node has, and tells the others that it goes. */
+  /** Hands over what this node has, and notifies the others that it leaves. */
   async leave (limits: HandOverLimits): Promise<void> {
     if (!this.view.isOpen || this.#gossip === undefined) return
     await this.handOver(limits)
     await sayGoodbye({ membership: this.#gossip, core: this.core, clock: this.#init.clock })
-    // gets are answered until stop(); only news of other members no longer matters
+    // gets are answered until stop(); only gossip about other members no longer matters
     this.#withdraw()
   }
 
-  /** Leaves without telling the other members. */
+  /** Leaves without notifying the other members. */
   abandon (): void {
     this.core.close()
     this.#withdraw()
@@ -363,10 +358,10 @@ export class Cluster {
   async stop (): Promise<void> {
     const { components } = this.#init
     this.core.close()
-    this.#cachesHere?.stop()
+    this.#localCaches?.stop()
     this.#isStarted = false
     this.#addresses.stop()
-    this.#keptAlive?.stop()
+    if (this.#gossip === undefined) this.#membership.stop()
     this.#shared.stop()
     components.events.removeEventListener('peer:disconnect', this.#onDisconnect)
     this.#doorkeeper.stop()
@@ -376,65 +371,114 @@ export class Cluster {
     if (this.#gossip !== undefined) this.view.clear()
   }
 
-  isConnected (peer: PeerId): boolean {
-    return this.view.get(peer.toString()) !== undefined && this.#dialler.isConnected(peer)
+  /** How many other members this node is connected to. */
+  get connections (): number {
+    return this.view.members.filter(({ peerId }) => this.#dialler.isConnected(peerId)).length
+  }
+
+  /**
+   * Whether discovery can ignore a peer: it is a member, or the user removed it. With gossip the membership connects to
+   * members at its own pace; fifty nodes that each dialled all others at once would drown in handshakes.
+   */
+  isSettled (peer: PeerId): boolean {
+    const id = peer.toString()
+    return this.core.roster.isExcluded(id) ||
+      (this.view.has(id) && (this.#gossip !== undefined || this.#dialler.isConnected(peer)))
+  }
+
+  /** Why discovery need not dial an address; undefined = it should. */
+  whose (address: Multiaddr): Whose | undefined {
+    const id = this.admission.idOf(address)
+    if (id === this.view.self) return 'own'
+    return id !== undefined && (this.view.has(id) || this.core.roster.isExcluded(id)) ? 'known' : undefined
   }
 
   /** Whether a member may run version 0.1. */
   isOld (id: string): boolean {
-    return this.#members.all().some(record => record.id === id && record.lease === undefined)
-  }
-
-  get #members (): Membership | ManualMembers {
-    return (this.#gossip ?? this.#manual) as Membership | ManualMembers
+    return this.#membership.all().some(record => record.id === id && record.lease === undefined)
   }
 
   /** Puts a peer that this node has reached on the ring. */
   #admit (record: MemberRecord, byUser: boolean): void {
-    if (byUser) this.core.roster.include(record.id)
-    if (this.core.roster.isExcluded(record.id)) return
-    this.#manual?.add(record)
+    const { roster } = this.core
+    if (byUser) roster.include(record.id)
+    if (roster.isExcluded(record.id)) return
+    if (this.#membership instanceof ManualMembership) this.#membership.add(record)
     const known = this.#gossip?.get(record.id)
-    if (known !== undefined && isPresent(known)) this.core.roster.apply({ kind: 'join', member: known })
+    if (known !== undefined && isPresent(known)) roster.apply({ kind: 'join', member: known })
   }
 
   #expel (id: string): void {
-    this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it was removed'))
-    this.core.roster.exclude(id)
-    if (this.#gossip !== undefined) this.core.roster.drop(id, 'leave')
-    this.#manual?.remove(id)
+    const { network, roster } = this.core
+    network.peer(id).endStreams(new PeerUnreachableError(id, 'it was removed'))
+    roster.exclude(id)
+    if (this.#membership instanceof ManualMembership) this.#membership.remove(id)
+    else roster.drop(id, 'leave')
   }
 
-  /** Warns of a refused peer, and drops it if this node has heard of it from a member that accepts it. */
-  #refuse (record: MemberRecord): void {
-    const { id, name, app = '' } = record
-    if (isOutdated(record)) {
-      this.#warnings.outdated(name)
-      // such a peer would take this node for a member as soon as it got a table or news from it
-      this.#hangUp(id, 'its release is too old')
-    } else this.#init.onOtherApplication(app)
-    if (this.view.get(id) === undefined) return
-    this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it is refused'))
-    this.core.roster.drop(id, 'leave')
+  /**
+   * Checks a peer's own record. A refused peer causes a warning, and is never a member here, even if another member
+   * lists it.
+   *
+   * @returns why the peer is refused; undefined = it may be a member
+   */
+  #refusalOf ({ id, name, app, machine }: MemberRecord): string | undefined {
+    const own = this.#membership.self.app
+    // since protocol 1.2, every member announces its machine
+    const isOutdated = machine === undefined
+    if (!isOutdated && (own === undefined || app === undefined || app === own)) {
+      this.#refused.delete(id)
+      return undefined
+    }
+    putLast(this.#refused, id, true, MAX_MEMBERS)
+    if (isOutdated) {
+      this.#init.warn(
+        'GROUPCACHE_MEMBER_TOO_OLD',
+        `${this.#init.displayName} refuses ${name}, whose release of groupcache is too old: ` +
+          'upgrade all members to commit 34048f29 (version 0.1.0) first, and then to this version'
+      )
+      // such a peer would take this node for a member as soon as it got a table or gossip from it
+      this.#disconnect(id, 'its release is too old')
+    } else {
+      warnOnce(
+        'GROUPCACHE_OTHER_APPLICATION',
+        `this application, ${show(own)}, found a cache of another application, ${show(app)}, and does not join it: ` +
+          'give each application its own `cluster` name, or both the same one if they should share their values'
+      )
+    }
+    if (this.view.has(id)) {
+      this.core.network.peer(id).endStreams(new PeerUnreachableError(id, 'it is refused'))
+      this.core.roster.drop(id, 'leave')
+    }
+    return isOutdated
+      ? 'it runs a release that is too old'
+      : `it belongs to another application, ${show(app)}, and neither has a \`cluster\` name`
   }
 
-  #hangUp (id: string, reason: string): void {
+  #disconnect (id: string, reason: string): void {
     this.#dialler.abort(peerIdOf(id), new PeerUnreachableError(id, reason))
   }
 
+  /** This node cannot reach a member, though `via` can. */
   #warnOfApart (id: string, via: string): void {
-    // this node is not meant to reach a peer that listens nowhere, or that is no member here
+    const { warn, displayName } = this.#init
+    const relay = this.#nameOf(via)
+    // this node is not meant to reach a peer that listens nowhere, or that is not a member here
     if ((this.view.get(id)?.multiaddrs.length ?? 0) === 0) return
-    this.#warnings.apart(this.#party(id), this.#party(via))
+    warn(
+      'GROUPCACHE_MEMBERS_APART',
+      `${displayName} cannot reach ${this.#describe(id)}, though ${relay} can: check the firewalls, proxies and ` +
+        `routes between the two. Until then, ${relay} relays their requests`,
+      this.#nameOf(id)
+    )
   }
 
-  /** A member as warnings name it. */
-  #party (id: string): Party {
-    return { name: this.view.get(id)?.displayName ?? id, address: this.#dialler.triedAt(peerIdOf(id)) }
-  }
+  readonly #nameOf = (id: string): string => this.view.get(id)?.displayName ?? id
 
-  #addressesOf (id: string): readonly Multiaddr[] {
-    return this.view.get(id)?.multiaddrs ?? memberAddresses(this.#gossip?.addressesOf(id) ?? [], id)
+  /** A member's name, and the address at which it was dialled. */
+  #describe (id: string): string {
+    const address = this.#dialler.triedAt(peerIdOf(id))
+    return this.#nameOf(id) + (address === undefined ? '' : ` at ${address}`)
   }
 
   readonly #onDisconnect = (event: CustomEvent<PeerId>): void => {
@@ -443,59 +487,4 @@ export class Cluster {
     this.admission.disconnected(id)
     this.#gossip?.disconnected(id)
   }
-}
-
-// Gives the membership rules their network: gossipsub for news, streams for tables, connections for evidence.
-
-export interface GossipInit
-  extends Omit<MembershipParts, 'transport'>, Pick<NewsTopicInit, 'pubsub' | 'topic' | 'log'> {
-  dialler: Dialler
-  network: Network
-  view: View
-  exchange: TableExchange
-  /** Whether this node may publish news yet. */
-  mayPublish: () => boolean
-  /** Whether this node accepts a piece of news from its author. */
-  isHeard: (author: string, news: MemberRecord) => boolean
-}
-
-function createGossip ({
-  dialler,
-  network,
-  view,
-  exchange,
-  pubsub,
-  topic,
-  mayPublish,
-  isHeard,
-  log,
-  ...init
-}: GossipInit): { membership: Membership; news: NewsTopic } {
-  const news: NewsTopic = new NewsTopic({
-    pubsub,
-    topic,
-    log,
-    onNews: (author, record) => { if (isHeard(author, record)) membership.hear(author, record) }
-  })
-  const membership: Membership = new Membership({
-    ...init,
-    transport: {
-      publish: record => { if (mayPublish()) news.publish(record) },
-      exchange: async id => {
-        try {
-          await exchange.swap(view.peerId(id))
-        } catch (err) {
-          log('table exchange with %s failed - %e', id, err)
-          throw err
-        }
-      },
-      connect: id => dialler.tryConnect(view.peerId(id)),
-      isConnected: id => dialler.isConnected(view.peerId(id)),
-      isCrowded: () => dialler.isCrowded,
-      unreached: id => network.reach.unreached(id),
-      ping: (id, timeout) => network.ping(id, timeout),
-      pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
-    }
-  })
-  return { membership, news }
 }

@@ -1,39 +1,28 @@
 // Tracks this node's addresses. libp2p knows them only once it listens, and they may change.
 
+import { every } from '../util/clock.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
 import { Complaint } from './discovery/pull.js'
-import type { Clock, Timer } from '../util/clock.js'
+import type { Clock } from '../util/clock.js'
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** Milliseconds between checks: libp2p emits no event when an interface gets another address. */
-const LOOK_INTERVAL = 5_000
+const POLL_INTERVAL = 5_000
 /** Events after which this node may have other addresses. */
 const EVENTS = ['transport:listening', 'transport:close', 'self:peer:update'] as const
 
-export interface OwnAddressesInit {
-  components: Pick<GroupcacheComponents, 'addressManager' | 'events'>
-  clock: Clock
-  log: Logger
-}
+type AddressComponents = Pick<GroupcacheComponents, 'addressManager' | 'events'>
 
 export class OwnAddresses {
-  readonly #components: Pick<GroupcacheComponents, 'addressManager' | 'events'>
-  readonly #clock: Clock
-  readonly #onChange: () => void
-  #timer: Timer | undefined
-  #stopWaiting: (() => void) | undefined
+  readonly #components: AddressComponents
+  /** Ends the wait of {@link known}, or what {@link watch} has started. */
+  #stop: (() => void) | undefined
 
-  /** @param onChange - called between start and stop, whenever the addresses may have changed */
-  constructor ({ components, clock, log }: OwnAddressesInit, onChange: (addresses: string[]) => void) {
+  constructor (components: AddressComponents, log: Logger) {
     this.#components = components
-    this.#clock = clock
     keepAddresses(components.addressManager, log)
-    this.#onChange = () => {
-      const addresses = this.current()
-      if (addresses.length > 0) onChange(addresses)
-    }
   }
 
   current (): string[] {
@@ -48,28 +37,29 @@ export class OwnAddresses {
     const { addressManager, events } = this.#components
     if (addressManager.getListenAddrs().length === 0 || this.current().length > 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#stopWaiting = resolve
-    events.addEventListener('transport:listening', this.#stopWaiting)
+    const done = this.#stop = resolve as () => void
+    events.addEventListener('transport:listening', done)
     await promise
-    events.removeEventListener('transport:listening', this.#stopWaiting)
+    events.removeEventListener('transport:listening', done)
   }
 
-  start (): void {
-    for (const type of EVENTS) this.#components.events.addEventListener(type, this.#onChange)
-    this.#lookLater()
-  }
-
-  #lookLater (): void {
-    this.#timer = this.#clock.setTimeout(() => {
-      this.#onChange()
-      this.#lookLater()
-    }, LOOK_INTERVAL)
+  /** Calls `onChange` whenever the addresses may have changed, until {@link stop}. */
+  watch (clock: Clock, onChange: (addresses: string[]) => void): void {
+    const { events } = this.#components
+    const check = (): void => {
+      const addresses = this.current()
+      if (addresses.length > 0) onChange(addresses)
+    }
+    const stopPolling = every(clock, POLL_INTERVAL, check)
+    for (const type of EVENTS) events.addEventListener(type, check)
+    this.#stop = () => {
+      stopPolling()
+      for (const type of EVENTS) events.removeEventListener(type, check)
+    }
   }
 
   stop (): void {
-    this.#stopWaiting?.()
-    this.#clock.clearTimeout(this.#timer)
-    for (const type of EVENTS) this.#components.events.removeEventListener(type, this.#onChange)
+    this.#stop?.()
   }
 }
 

@@ -1,33 +1,30 @@
-// Addresses that lead to any of several members: a Kubernetes service that is not headless, a load balancer. Two
-// members whose first connections led back to themselves would stay alone for ever, and four that met in pairs would
-// stay two clusters. So such an address is dialled again now and then.
+// Redials addresses that lead to any of several members: a Kubernetes service that is not headless, a load balancer.
+// Otherwise two members whose first connections led back to themselves would stay alone forever, and four that met in
+// pairs would stay two clusters.
 
-import { putLast } from '../util/limits.js'
 import type { Clock, Timer } from '../util/clock.js'
-import type { PeerId } from '@libp2p/interface'
+import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** The first and the longest pause before an address is dialled again, in milliseconds. The pause doubles each time. */
-const FIRST_PAUSE = 500
-const MAX_PAUSE = 60_000
+/** The first and the longest delay before an address is dialled again, in milliseconds. It doubles each time. */
+const FIRST_DELAY = 500
+const MAX_DELAY = 60_000
 /** The most addresses that are tracked. More than this is a list of members, not a shared address. */
-const MAX_ADDRESSES = 64
-/** After this many failures in a row, an address is left to the sources of discovery. */
+const MAX_TRACKED = 64
+/** After this many failures in a row, an address is left to the discovery sources. */
 const MAX_FAILURES = 5
 
 interface SharedAddress {
   /** The ids of the members that have answered there. At most two, which prove that the address is shared. */
   readonly answered: Set<string>
-  pause: number
+  delay: number
   failures: number
-  timer: Timer | undefined
+  timer?: Timer | undefined
 }
 
-export interface SharedAddressesInit {
-  dial: (address: Multiaddr) => Promise<PeerId>
-  isOpen: () => boolean
-  /** Whether a process is still a member. A restarted process has a new id, and must not count as a second member. */
-  isMember: (id: string) => boolean
+interface SharedAddressesInit {
+  dial: (address: Multiaddr) => Promise<unknown>
+  view: Pick<View, 'isOpen' | 'has'>
   /** Called once for each address that proves to be shared. */
   onShared: (address: Multiaddr, members: readonly string[]) => void
   clock: Clock
@@ -44,25 +41,19 @@ export class SharedAddresses {
 
   /** A member, or this node, has answered at an address that it does not list as its own. */
   note (address: Multiaddr, id: string): void {
-    const { isMember, onShared } = this.#init
+    const { view, onShared } = this.#init
     const text = address.toString()
-    let entry = this.#entries.get(text)
-    if (entry === undefined) {
-      if (this.#entries.size >= MAX_ADDRESSES) return
-      putLast(
-        this.#entries,
-        text,
-        (entry = { answered: new Set(), pause: FIRST_PAUSE, failures: 0, timer: undefined }),
-        MAX_ADDRESSES
-      )
-    }
+    if (!this.#entries.has(text) && this.#entries.size >= MAX_TRACKED) return
+    const entry = this.#entries.get(text) ?? { answered: new Set(), delay: FIRST_DELAY, failures: 0 }
+    const { answered } = entry
+    this.#entries.set(text, entry)
     entry.failures = 0
-    if (entry.answered.size < 2) {
-      for (const other of entry.answered) if (!isMember(other)) entry.answered.delete(other)
-      entry.answered.add(id)
-      if (entry.answered.size === 2) onShared(address, [...entry.answered])
+    if (answered.size < 2) {
+      // a restarted process has a new id, and must not count as a second member
+      for (const other of answered) if (!view.has(other)) answered.delete(other)
+      if (answered.add(id).size === 2) onShared(address, [...answered])
     }
-    this.#later(address, entry)
+    this.#schedule(address, entry)
   }
 
   stop (): void {
@@ -70,19 +61,18 @@ export class SharedAddresses {
     this.#entries.clear()
   }
 
-  #later (address: Multiaddr, entry: SharedAddress): void {
-    const { clock, random, dial, isOpen } = this.#init
+  #schedule (address: Multiaddr, entry: SharedAddress): void {
+    const { clock, random, dial, view } = this.#init
     if (entry.timer !== undefined) return
-    const pause = entry.pause * (0.75 + random() / 2)
-    entry.pause = Math.min(MAX_PAUSE, 2 * entry.pause)
     entry.timer = clock.setTimeout(() => {
       entry.timer = undefined
       // if the dial reaches a member or this node, note() schedules the next one
       dial(address).catch(() => {
         if (this.#entries.get(address.toString()) !== entry) return
-        if (isOpen() && ++entry.failures < MAX_FAILURES) this.#later(address, entry)
+        if (view.isOpen && ++entry.failures < MAX_FAILURES) this.#schedule(address, entry)
         else this.#entries.delete(address.toString())
       })
-    }, pause)
+    }, entry.delay * (0.75 + random() / 2))
+    entry.delay = Math.min(MAX_DELAY, 2 * entry.delay)
   }
 }

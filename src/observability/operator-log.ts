@@ -1,18 +1,17 @@
 // Logs, one line each, what an operator on call has to know: who died, came back or left, which loader fails, which
-// group has too little memory, and who cannot be reached from here (cluster/network-warnings.ts). Each line is a
+// group has too little memory, and who cannot be reached from here. Each line is a
 // warning of Node, unless the application passes its own log. A quiet day has a handful of lines.
 
 import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../rpc/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
-import { show, warnByNode, warningOf } from '../api/errors.js'
+import { show, warningOf } from '../api/errors.js'
 import type { Replaced } from './member-events.js'
 import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../util/clock.js'
 import type { Member } from '../api/types/group.js'
 import type { GroupcacheLog } from '../api/types/groupcache.js'
 import type { GroupFigures, MemberEvent } from '../rpc/wire/figures.js'
-import type { Emit } from '../api/errors.js'
 
 /** Milliseconds for which a group must be healthy before its recovery is logged. */
 const CALM = 30_000
@@ -23,7 +22,7 @@ interface OperatorLogInit {
   /** False = nothing is said. */
   log: GroupcacheLog | false | undefined
   clock: Clock
-  emitWarning?: Emit
+  emitWarning?: (message: string, options: { type: string, code: string }) => void
 }
 
 /** What a structured log gets with a line, besides `code` and `cluster`. */
@@ -106,7 +105,7 @@ export class OperatorLog {
   }
 
   /** Logs a warning for another part of this node. */
-  readonly warn = (message: string, { code }: { code: string }): void => { this.#emit('warn', code, message) }
+  readonly warn = (code: string, message: string): void => { this.#emit('warn', code, message) }
 
   /** Logs a change in the answers that callers get. If the log is off, emits a warning of Node instead. */
   tell (level: 'info' | 'warn', code: string, message: string, fields?: LogFields): void {
@@ -178,7 +177,7 @@ export class OperatorLog {
   }
 
   #emitByNode (level: 'info' | 'warn', code: string, line: string): void {
-    const { emitWarning = warnByNode } = this.#init
+    const { emitWarning = process.emitWarning.bind(process) } = this.#init
     emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })
   }
 }

@@ -57,7 +57,7 @@ describe('bad input', () => {
       const node = await startNode()
       const failure = await failureOf(node.ready({ members: 3, signal: AbortSignal.timeout(20) }))
       expect([failure.name, (failure.cause as Error).name]).to.deep.equal(['TimeoutError', 'TimeoutError'])
-      expect(failure.message).to.match(/^1 of 3 members were there in time; DEBUG=groupcache:discovery/)
+      expect(failure.message).to.match(/^found only 1 of 3 members in time; DEBUG=groupcache:discovery/)
     })
 
     it('or of what to wait for: a number of members, a signal, and nothing else', async () => {

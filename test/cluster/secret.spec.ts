@@ -212,7 +212,7 @@ describe('clusters without a secret', () => {
     const [a, b] = await Promise.all([startNode({ cluster: 'a' }), startNode({ cluster: 'b' })])
     const err = await refusal(b.addPeer(addressOf(a)))
     expect(err.name).to.equal('PeerUnreachableError')
-    expect(err.message).to.include('it is no member of cluster "b"')
+    expect(err.message).to.include('it is not a member of cluster "b"')
     expect([a.members.length, b.members.length]).to.deep.equal([1, 1])
   })
 })

@@ -56,8 +56,8 @@ const nodeRows: Row[] = [
   { option: 'name', give: name => ({ name }), read: ({ name }: { name: unknown }) => name, accepted: ['n', longest], refused: ['', longest + 'xx', '\udc00', 5, {}, ...NEVER] },
   { option: 'zone', give: zone => ({ zone }), read: ({ zone }: { zone: unknown }) => zone, accepted: ['eu-1a', longest], refused: ['', longest + 'xx', '\udc00', 5, {}, ...NEVER] },
   { option: 'weight', give: weight => ({ weight }), read: ({ weight }: { weight: unknown }) => weight, fallback: 1, accepted: [0, MIN_WEIGHT, 0.5, 2, MAX_WEIGHT], refused: [MIN_WEIGHT * 0.99, MAX_WEIGHT * 1.01, -1, NaN, Infinity, '1', {}, ...NEVER] },
-  { option: 'rpc.timeout', give: timeout => ({ rpc: { timeout } }), read: ({ rpcTimeout }: { rpcTimeout: unknown }) => rpcTimeout, fallback: DEFAULT_RPC_TIMEOUT, ...DURATIONS },
-  { option: 'rpc', give: rpc => ({ rpc }), read: ({ rpcTimeout }: { rpcTimeout: unknown }) => rpcTimeout, fallback: DEFAULT_RPC_TIMEOUT, accepted: [{ given: {}, becomes: DEFAULT_RPC_TIMEOUT }], refused: [5, 'x', [], { tmeout: 5 }, ...NEVER] },
+  { option: 'rpc.timeout', give: timeout => ({ rpc: { timeout } }), read: ({ rpc }: { rpc: { timeout: unknown } }) => rpc.timeout, fallback: DEFAULT_RPC_TIMEOUT, ...DURATIONS },
+  { option: 'rpc', give: rpc => ({ rpc }), read: ({ rpc }: { rpc: { timeout: unknown } }) => rpc.timeout, fallback: DEFAULT_RPC_TIMEOUT, accepted: [{ given: {}, becomes: DEFAULT_RPC_TIMEOUT }], refused: [5, 'x', [], { tmeout: 5 }, ...NEVER] },
   { option: 'discovery', give: discovery => ({ discovery }), read: ({ discovery }: { discovery: unknown[] }) => discovery.length, fallback: 1, accepted: [{ given: [], becomes: 0 }, { given: [() => ({})], becomes: 1 }], refused: ['mdns', {}, [{}], [null], new Array(1), ['mdns'], () => {}, [mdns], [host], [bootstrap], [dns], [pull], ...NEVER] }
 ]
 
@@ -140,7 +140,7 @@ describe('the times of the failure detector', () => {
   })
 
   it('are refused when a member would be given up that does not know yet that it was frozen', () => {
-    expect(refusalOf({ probeTimeout: 400, suspicionMin: 1_699 })).to.equal('InvalidParametersError: membership: expected 2 · probeTimeout + suspicionMin of at least 2500 ms, got 2 · 400 + 1699: who freezes for less keeps its keys')
+    expect(refusalOf({ probeTimeout: 400, suspicionMin: 1_699 })).to.equal('InvalidParametersError: membership: expected 2 · probeTimeout + suspicionMin of at least 2500 ms, got 2 · 400 + 1699: a member that stalls for less than that must keep its keys')
     expect(settingsOf({ membership: { probeTimeout: 400, suspicionMin: 1_700 } }).membership).to.include({ probeTimeout: 400, suspicionMin: 1_700 })
   })
 

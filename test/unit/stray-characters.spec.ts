@@ -6,8 +6,8 @@ describe('what a file of environment variables leaves in an option', () => {
   const cases = [
     ['prod\r', '"prod\\r" ends with a carriage return'],
     ['prod\n', '"prod\\n" ends with a line break'],
-    ['prod ', '"prod " begins or ends with a blank'],
-    ['prod\u00a0', '"prod\\u{a0}" begins or ends with a blank'],
+    ['prod ', '"prod " begins or ends with whitespace'],
+    ['prod\u00a0', '"prod\\u{a0}" begins or ends with whitespace'],
     ['\ufeffprod', '"\\u{feff}prod" begins with a byte order mark'],
     ['"prod"', '"\\"prod\\"" has quotes around it'],
     ['“prod”', '"“prod”" has quotes around it']

@@ -84,7 +84,7 @@ export function parseRecord (value: unknown): MemberRecord | undefined {
   const { id, name, weight, state, incarnation, since, addresses, ...rest } = value as Record<string, unknown>
   if (typeof id !== 'string' || id.length === 0 || id.length > 128) return undefined
   if (typeof name !== 'string' || name.length === 0 || Buffer.byteLength(name) > MAX_NAME_BYTES) return undefined
-  if (typeof weight !== 'number' || !(weight === 0 || (weight >= MIN_WEIGHT && weight <= MAX_WEIGHT))) return undefined
+  if (!isWeight(weight)) return undefined
   if (typeof state !== 'string' || !Object.hasOwn(SEVERITY, state)) return undefined
   if (!Number.isSafeInteger(incarnation) || (incarnation as number) < 0 || (incarnation as number) > MAX_INCARNATION) {
     return undefined
@@ -125,6 +125,10 @@ export function describedBy (source: OwnWord | undefined, record: MemberRecord):
 /** Weights outside this range would leave a member with next to nothing, or crowd out the others. */
 export const MIN_WEIGHT = 0.1
 export const MAX_WEIGHT = 10
+
+export function isWeight (value: unknown): value is number {
+  return value === 0 || (typeof value === 'number' && value >= MIN_WEIGHT && value <= MAX_WEIGHT)
+}
 
 function isAddress (value: unknown): boolean {
   return typeof value === 'string' && value.startsWith('/') && value.length <= MAX_ADDRESS_LENGTH

@@ -12,14 +12,14 @@ interface Start { admission: Admission, connecting: PromiseWithResolvers<void>, 
 /** The port of an address says who is there. The members are A, this node, and those that were admitted and not expelled. */
 function start (): Start {
   const view = viewOf(A)
+  view.isOpen = true
   const connecting = Promise.withResolvers<void>()
   const [admitted, expelled]: [string[], string[]] = [[], []]
-  const init: Pick<AdmissionInit, 'cluster' | 'self' | 'view' | 'ownAddresses' | 'isOpen' | 'refusal' | 'admit' | 'expel'> = {
+  const init: Pick<AdmissionInit, 'cluster' | 'view' | 'ownAddresses' | 'onForeignAddress' | 'refusal' | 'admit' | 'expel'> = {
     cluster: 'c',
-    self: peerIdFromString(A),
     view,
     ownAddresses: () => [],
-    isOpen: () => true,
+    onForeignAddress: () => {},
     refusal: () => undefined,
     admit: ({ id }) => {
       admitted.push(id)
@@ -65,7 +65,7 @@ describe('lists of peers', () => {
     expect(expelled).to.deep.equal([])
   })
 
-  it('with the id of a member at an address that it did not have lead there, where that one is not connected', async () => {
+  it('that name a disconnected member at a new address make this node dial that address', async () => {
     const { admission, connecting, admitted, connected } = start()
     connecting.resolve()
     await admission.add(TO_B)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NameCheck } from '../../../src/cluster/readiness.js'
+import { NameCheck } from '../../../src/cluster/name-check.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'

@@ -1,20 +1,21 @@
 import { expect } from 'chai'
-import { NameTakenError } from '../../../src/api/errors.js'
-import { Readiness, Search } from '../../../src/cluster/readiness.js'
+import { HandshakeRefusedError, NameTakenError } from '../../../src/api/errors.js'
+import { Search } from '../../../src/cluster/discovery/search.js'
+import { Readiness } from '../../../src/cluster/readiness.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
 import { A } from './view-fixture.js'
-import type { NameCheck } from '../../../src/cluster/readiness.js'
+import type { NameCheck } from '../../../src/cluster/name-check.js'
 
 /** A cluster that grows as a test says. */
 class Growing {
-  size = 1
+  readonly view = { size: 1 }
   names: Pick<NameCheck, 'taken' | 'isPending'> = { taken: undefined, isPending: false }
-  readonly readiness = new Readiness(() => this.names as NameCheck, () => this.size, new Search(new FakeClock(), () => {}))
+  readonly readiness = new Readiness(this, new FakeClock())
 
   join (names = this.names): void {
-    this.size++
+    this.view.size++
     this.names = names
     this.readiness.recheck()
   }
@@ -22,8 +23,8 @@ class Growing {
 
 const TAKEN = new NameTakenError({ name: 'n', peerId: peerIdFromString(A) })
 
-describe('who waits until a node is ready', () => {
-  it('is told when there are enough members', async () => {
+describe('waiting until a node is ready', () => {
+  it('ends when there are enough members', async () => {
     const cluster = new Growing()
     const ready = cluster.readiness.wait(3, undefined)
     cluster.join()
@@ -32,7 +33,7 @@ describe('who waits until a node is ready', () => {
     await ready
   })
 
-  it('is not told before the whole table was looked at that tells of them: the last one may have the name', async () => {
+  it('does not end before a whole table is applied: its last member may have the name', async () => {
     const cluster = new Growing()
     const ready = rejection(cluster.readiness.wait(2, undefined))
     cluster.join()
@@ -43,7 +44,7 @@ describe('who waits until a node is ready', () => {
     expect(await ready).to.equal(TAKEN)
   })
 
-  it('waits on while it is not known whether another one has the name', async () => {
+  it('goes on while it is not known whether another member has the name', async () => {
     const cluster = new Growing()
     let isReady = false
     const ready = cluster.readiness.wait(1, undefined).then(() => { isReady = true })
@@ -55,7 +56,7 @@ describe('who waits until a node is ready', () => {
     await ready
   })
 
-  it('is told why not when the node stops meanwhile', async () => {
+  it('fails with the reason when the node stops', async () => {
     const cluster = new Growing()
     const ready = rejection(cluster.readiness.wait(2, undefined))
     cluster.readiness.recheck()
@@ -65,7 +66,7 @@ describe('who waits until a node is ready', () => {
 })
 
 describe('the search for other members', () => {
-  it('is over when its timer says so, though that is a moment early, as those of Node may be', async () => {
+  it('is over when its timer fires, even if that is a moment early', async () => {
     const clock = new FakeClock()
     const told: boolean[] = []
     const search: Search = new Search({ now: () => clock.now(), setTimeout: (task, ms) => clock.setTimeout(task, ms - 1), clearTimeout: timer => { clock.clearTimeout(timer) } }, () => { told.push(search.isOver) })
@@ -73,5 +74,16 @@ describe('the search for other members', () => {
     expect(search.isOver).to.equal(false)
     await clock.advance(10_000)
     expect(told).to.deep.equal([true])
+  })
+
+  it('remembers a refused handshake, also among several failures, and no other failure', async () => {
+    const search = new Search(new FakeClock(), () => {})
+    const refused = new HandshakeRefusedError('/ip4/10.0.0.7/tcp/4001', 'check this')
+    const seen: unknown[] = []
+    for (const err of [new Error('no answer'), new AggregateError([new Error('no answer'), refused]), new Error('no answer')]) {
+      await rejection(search.follow(Promise.reject(err)))
+      seen.push(search.refusal)
+    }
+    expect(seen).to.deep.equal([undefined, refused, refused])
   })
 })

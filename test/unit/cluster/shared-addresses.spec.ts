@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { KeptAlive } from '../../../src/cluster/admission.js'
 import { SharedAddresses } from '../../../src/cluster/shared-addresses.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { seeded } from '../../support/seeds.js'
@@ -9,15 +8,14 @@ import { seeded } from '../../support/seeds.js'
 const ADDRESS = multiaddr('/ip4/10.0.0.1/tcp/4001')
 const PEER = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 
-/** @param answers - who answers at the address, one after the other; the last one for ever */
+/** @param answers - who answers at the address, one after the other; the last one forever */
 function start (answers: string[], members = new Set(['a', 'b', 'self'])): { clock: FakeClock, shared: SharedAddresses, dials: number[], told: string[] } {
   const clock = new FakeClock()
   const [dials, told]: [number[], string[]] = [[], []]
   const shared: SharedAddresses = new SharedAddresses({
     clock,
     random: seeded(2),
-    isOpen: () => true,
-    isMember: id => members.has(id),
+    view: { isOpen: true, has: id => members.has(id) },
     onShared: (address, ids) => { told.push(`${address.toString()} ${ids.join()}`) },
     dial: async address => {
       dials.push(clock.now())
@@ -30,8 +28,8 @@ function start (answers: string[], members = new Set(['a', 'b', 'self'])): { clo
   return { clock, shared, dials, told }
 }
 
-describe('an address at which a member answers that is none of its own', () => {
-  it('is dialled again and again, less and less often, and told of once when it has led to two members', async () => {
+describe('an address at which a member answers without listing it', () => {
+  it('is redialled with back-off, and reported once when it has led to two members', async () => {
     const { clock, shared, dials, told } = start(['self', 'self', 'b', 'a'])
     shared.note(ADDRESS, 'self')
     await clock.advance(10_000)
@@ -42,7 +40,7 @@ describe('an address at which a member answers that is none of its own', () => {
     shared.stop()
   })
 
-  it('is not shared by a process and the one that has taken its place', async () => {
+  it('does not count as shared by a process and its replacement', async () => {
     const { clock, shared, told } = start(['b'], new Set(['b']))
     shared.note(ADDRESS, 'a')
     await clock.advance(10_000)
@@ -60,19 +58,5 @@ describe('an address at which a member answers that is none of its own', () => {
     stopped.shared.stop()
     await stopped.clock.advance(600_000)
     expect(stopped.dials).to.deep.equal([])
-  })
-})
-
-describe('the members that were set by hand', () => {
-  it('are pinged every five seconds, until the node stops', async () => {
-    const clock = new FakeClock()
-    const pinged: string[] = []
-    const keptAlive = new KeptAlive({ clock, members: () => ['a', 'b'], ping: async id => pinged.push(id) > 0 })
-    keptAlive.start()
-    await clock.advance(10_000)
-    expect(pinged).to.deep.equal(['a', 'b', 'a', 'b'])
-    keptAlive.stop()
-    await clock.advance(10_000)
-    expect(pinged).to.have.length(4)
   })
 })

@@ -1,0 +1,60 @@
+// Compares the loaders of the caches in this process that have no cluster name. They all share one package, but if
+// groups of one name load in different ways, they belong to different applications, and neither owns keys of the other.
+// Across processes, this test would keep an old and a new release apart.
+
+import { show } from '../api/errors.js'
+import { ofProcess } from '../util/of-process.js'
+import { warnOnce } from '../util/warnings.js'
+
+/** By peer id. Other versions of this package in the process read `loaders` and call `onChange`, so these stay. */
+const running = ofProcess('caches', () => new Map<string, Pick<LocalCaches, 'loaders' | 'onChange'>>())
+
+export class LocalCaches {
+  /** The source text of each of this cache's loaders, by group name. */
+  readonly loaders = new Map<string, string>()
+  readonly #id: string
+  readonly #onConflict: () => void
+
+  /** @param onConflict - another cache has one of this cache's groups, and loads it in another way */
+  constructor (id: string, onConflict: () => void) {
+    this.#id = id
+    this.#onConflict = onConflict
+  }
+
+  start (): void {
+    running.set(this.#id, this)
+    for (const group of this.loaders.keys()) notifyAll(group)
+  }
+
+  stop (): void {
+    running.delete(this.#id)
+  }
+
+  /** @param load - undefined without a loader: a cache that only sets and removes conflicts with no other */
+  setLoader (group: string, load: ((...args: never[]) => unknown) | undefined): void {
+    if (load === undefined) this.loaders.delete(group)
+    else this.loaders.set(group, Function.prototype.toString.call(load))
+    if (running.has(this.#id)) notifyAll(group)
+  }
+
+  /** Whether a member is a cache of this process with a different loader for the group. */
+  isOther (member: string, group: string): boolean {
+    const [own, other] = [this.loaders.get(group), running.get(member)?.loaders.get(group)]
+    return own !== undefined && other !== undefined && own !== other
+  }
+
+  /** A cache of this process, perhaps this one, has a new loader for the group. */
+  readonly onChange = (group: string): void => {
+    if (![...running.keys()].some(id => this.isOther(id, group))) return
+    warnOnce(
+      'GROUPCACHE_OTHER_LOADER',
+      `two caches in this process have different loaders for the group ${show(group)}, and do not share its values: ` +
+        'give each cache its own `cluster` name, or both the same one if they should share their values'
+    )
+    this.#onConflict()
+  }
+}
+
+function notifyAll (group: string): void {
+  for (const { onChange } of [...running.values()]) onChange(group)
+}

@@ -1,0 +1,79 @@
+// Finds out whether another live process has had this node's name for longer. The membership cannot tell: after a
+// crash, the next process starts under the name before any member has noticed the death. So this node pings the holder
+// of the name.
+
+import { NameTakenError } from '../api/errors.js'
+import { warnOnce } from '../util/warnings.js'
+import type { Clock, Timer } from '../util/clock.js'
+import type { View } from './view.js'
+import type { Logger } from '@libp2p/interface'
+
+export interface NameCheckInit {
+  self: string
+  name: string
+  view: View
+  /** Resolves when a member answers, rejects when it does not. */
+  ping: (id: string) => Promise<void>
+  /** Called when a check has ended. Its result may differ from the last one. */
+  onAnswer: (taken: NameTakenError | undefined) => void
+  clock: Clock
+  log: Logger
+}
+
+/** Milliseconds until a holder of the name that did not answer, but is still a member, is pinged again. */
+const RETRY_DELAY = 1_000
+
+export class NameCheck {
+  /** Why this node is not on the ring; undefined = no other holder of its name has answered. */
+  taken: NameTakenError | undefined
+  readonly #init: NameCheckInit
+  /** The id of the holder that is being pinged. */
+  #pinged: string | undefined
+  #timer: Timer | undefined
+
+  constructor (init: NameCheckInit) {
+    this.#init = init
+  }
+
+  /** A ping is in flight that decides whether this node keeps its name. */
+  get isPending (): boolean {
+    return this.#pinged !== undefined
+  }
+
+  /** Discards the result, and any check that is pending. */
+  clear (): void {
+    this.#pinged = this.taken = undefined
+    this.#init.clock.clearTimeout(this.#timer)
+  }
+
+  /** Call at each change of the members. */
+  check (): void {
+    const { self, name, view, ping, onAnswer, clock, log } = this.#init
+    const holder = view.holder(name)
+    clock.clearTimeout(this.#timer)
+    // a node that is about to leave has weight 0, and has given up its name
+    if (holder === undefined || holder === self || view.get(self)?.weight === 0) {
+      const wasOpen = this.isPending || this.taken !== undefined
+      this.clear()
+      if (wasOpen) onAnswer(undefined)
+      return
+    }
+    if (this.#pinged === holder || this.taken?.peerId.toString() === holder) return
+    this.#pinged = holder
+    const settle = (taken?: NameTakenError): void => {
+      if (this.#pinged !== holder) return
+      this.#pinged = undefined
+      this.taken = taken
+      if (taken === undefined) {
+        // the membership decides whether the holder is dead; it may only be busy, or unreachable from here
+        this.#timer = clock.setTimeout(() => { this.check() }, RETRY_DELAY)
+      } else {
+        log.error('%s', taken.message)
+        // that this node owns nothing shows nowhere else
+        warnOnce('GROUPCACHE_NAME_TAKEN', taken.message)
+      }
+      onAnswer(taken)
+    }
+    ping(holder).then(() => { settle(new NameTakenError({ name, peerId: view.peerId(holder) })) }, () => { settle() })
+  }
+}

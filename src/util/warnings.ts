@@ -1,0 +1,29 @@
+// Emits Node.js warnings: problems that an operator must see even without a log. docs/troubleshooting.md lists their
+// codes, and `node --disable-warning=<code>` silences one.
+
+import { warningOf } from '../api/errors.js'
+import { addTo } from './limits.js'
+
+/** @param subject - the member or address that the warning is about, if it may be given for several */
+export type Warn = (code: string, message: string, subject?: string) => void
+
+/** The most subjects per code. Further ones usually have the same cause. */
+const MAX_SUBJECTS = 16
+
+export function warn (code: string, message: string): void {
+  process.emitWarning(message, warningOf(code))
+}
+
+/** Wraps `emit` so that it runs once for each code and subject. */
+export function deduplicated (emit: Warn): Warn {
+  const emitted = new Map<string, Set<string>>()
+  return (code, message, subject = '') => {
+    const subjects = emitted.get(code)
+    if (subjects !== undefined && (subjects.has(subject) || subjects.size >= MAX_SUBJECTS)) return
+    addTo(emitted, code, subject)
+    emit(code, message)
+  }
+}
+
+/** Warns once per process. */
+export const warnOnce = deduplicated(warn)
