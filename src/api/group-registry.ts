@@ -1,7 +1,6 @@
 // Creates, reconfigures and closes the groups of a node.
 
-import { makeTag } from '../cluster/group-holders.js'
-import { TermsWatch } from '../cluster/group-terms.js'
+import { TermsWatch } from '../cluster/terms-watch.js'
 import { storeSettings } from '../cluster/store-groups.js'
 import { CacheGroup } from '../read/cache-group.js'
 import { groupSettings } from '../read/settings.js'
@@ -37,19 +36,14 @@ interface NodeParts {
 
 export class GroupRegistry {
   readonly #node: NodeParts
-  readonly #terms: TermsWatch
+  readonly #terms = new TermsWatch()
 
   constructor (node: NodeParts) {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
-    this.#terms = new TermsWatch({
-      groups,
-      // a store copies the settings of its groups from the others, so there is nothing to compare
-      others: () => settings.store ? [] : view.others().map(id => ({ id, name: view.get(id)?.displayName ?? id })),
-      termsOf: (member, group) => view.terms(member, group),
-      tagOf: makeTag
-    })
-    if (settings.store) groups.makeOnDemand(name => this.#create(name, storeSettings(view.termsElsewhere(name)), true))
+    if (settings.store) {
+      groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
+    }
   }
 
   /** See Groupcache.group. @param source - the application's function, if the loader only wraps it */
@@ -69,16 +63,18 @@ export class GroupRegistry {
 
   /** Warns if another member has different settings for a group. */
   compareSettings (): void {
-    this.#terms.look()
+    const { settings, groups, cluster } = this.#node
+    // a store copies the settings of its groups from the others, so there is nothing to compare
+    if (!settings.store) this.#terms.check(cluster.view, groups)
   }
 
   /** Call when the groups that other members announce have changed. A store adopts their settings. */
   onAnnouncement (): void {
     const { groups, cluster: { view } } = this.#node
-    this.#terms.look()
+    this.compareSettings()
     if (!groups.isOfStore) return
     for (const [name, group] of groups) {
-      const terms = group.isOnlyNamed ? view.termsElsewhere(name) : undefined
+      const terms = group.isOnlyNamed ? view.ringOf(name).termsElsewhere() : undefined
       // a store outlives its applications: while none has the group, the last settings stay
       if (terms === undefined) continue
       const settings = storeSettings(terms, group.settings)
@@ -105,7 +101,7 @@ export class GroupRegistry {
     group.isOnlyNamed = isOnlyNamed
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
-    this.#terms.look()
+    this.compareSettings()
     folder?.restore(name)
     return group
   }
@@ -124,7 +120,7 @@ export class GroupRegistry {
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
     cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) folder?.restore(name)
-    this.#terms.look()
+    this.compareSettings()
   }
 
   #handleOf<V> (group: CacheGroup<V>): Group<V> {

@@ -391,7 +391,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
    */
   async ownersFound (): Promise<void> {
     if (this.#settings.weight > 0) return
-    await this.#readiness.until(() => this.#readiness.search.isOver || this.#cluster.view.hasKeepers)
+    await this.#readiness.until(() => this.#readiness.search.isOver || this.#cluster.view.ownerCount > 0)
   }
 
   /**
@@ -400,7 +400,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
    */
   #warnIfNoOwners (): void {
     systemClock.clearTimeout(this.#noOwnersTimer)
-    if (this.#settings.weight > 0 || this.#cluster.view.hasKeepers || this.#isLeaving) return
+    if (this.#settings.weight > 0 || this.#cluster.view.ownerCount > 0 || this.#isLeaving) return
     this.#noOwnersTimer = systemClock.setTimeout(() => {
       if (!this.#readiness.search.isOver) {
         this.#warnIfNoOwners()

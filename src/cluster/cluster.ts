@@ -15,7 +15,7 @@ import { putLast } from '../util/limits.js'
 import { warnOnce } from '../util/warnings.js'
 import { Admission } from './admission.js'
 import { Doorkeeper } from './doorkeeper.js'
-import { tellGroups } from './group-holders.js'
+import { encodeGroups } from './group-terms.js'
 import { LocalCaches } from './local-caches.js'
 import { thisMachine } from './machine.js'
 import { ManualMembership } from './manual-membership.js'
@@ -117,7 +117,7 @@ export class Cluster {
       })
     }
     this.#init = init
-    if (app !== undefined) this.#localCaches = new LocalCaches(self, () => { roster.groupsDiffer() })
+    if (app !== undefined) this.#localCaches = new LocalCaches(self, () => { view.groupsChanged() })
     this.#addresses = new OwnAddresses(components, log)
     const prefix = `/groupcache/${encodeURIComponent(cluster)}`
     const dialler = this.#dialler = new Dialler({
@@ -296,7 +296,7 @@ export class Cluster {
   /** A group of this node has new settings. @param load - its first loader, if it had none until now */
   reconfigured (group: string, load?: (...args: never[]) => unknown): void {
     if (load !== undefined) this.#localCaches?.setLoader(group, load)
-    this.core.roster.groupsDiffer()
+    this.view.groupsChanged()
     this.announceGroups()
   }
 
@@ -304,7 +304,7 @@ export class Cluster {
   announceGroups (): void {
     const { groups, settings } = this.#init
     // a store announces no groups, so all members assume that it has every group
-    if (!settings.store) this.#gossip?.setGroups(tellGroups(groups.keys(), name => groups.get(name)?.terms))
+    if (!settings.store) this.#gossip?.setGroups(encodeGroups(groups))
     void this.core.updateLease()
   }
 

@@ -96,7 +96,7 @@ export class RingCore {
     })
     const { view } = this.roster
     const answerers = new Answerers(
-      servedBy(groups, view.denied, (member, group) => { this.roster.affirm(member, group) })
+      servedBy(groups, (member, group) => { view.askedBy(member, group) })
     )
     this.network = new Network({
       ...init.network,
@@ -208,8 +208,12 @@ export class RingCore {
     // the application may create more groups in this tick
     await Promise.resolve()
     const membership = this.#init.membership()
-    const keepsNothing = self.weight === 0 && groups.size > 0 &&
-      [...groups].every(([name, { settings }]) => settings.hot === false && this.view.owner('', name) !== self.id)
+    const keepsNothing =
+      self.weight === 0 &&
+      groups.size > 0 &&
+      [...groups].every(
+        ([name, { settings }]) => settings.hot === false && this.view.ringOf(name).owner('') !== self.id
+      )
     const lease = keepsNothing ? 'none' : 'held'
     if (!this.view.isOpen || membership.take === undefined || membership.self.lease === lease) return
     fence.leasedFrom = Infinity

@@ -8,11 +8,12 @@ import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
 import type { Clock } from '../util/clock.js'
 import type { Member } from '../api/types/group.js'
+import type { OwnGroups } from './group-ring.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { MemberChange } from './membership/verdicts.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
-export interface RosterInit {
+export interface RosterInit extends OwnGroups {
   self: MemberRecord
   clock: Clock
   groups: ReadonlyMap<string, CacheGroup<unknown>>
@@ -24,16 +25,12 @@ export interface RosterInit {
    * owns no keys by then.
    */
   onGone?: (id: string) => void
-  /** This node is a store, which has every group; see store-groups.ts. @default false */
-  isStore?: boolean | undefined
   /** A member has announced a change of its groups, or has gone with them. */
   onGroups?: (() => void) | undefined
   /** Whether a peer may be a member at all. @default everybody */
   mayJoin?: ((id: string) => boolean) | undefined
   /** This node may be without a place on the ring for a while: see succession.ts. */
   mayLackPlace?: boolean
-  /** Whether a member's group of that name is a different group from this node's. @default nobody */
-  isOther?: ((member: string, group: string) => boolean) | undefined
 }
 
 /** More than anybody removes by hand. */
@@ -48,20 +45,17 @@ export class Roster {
   #isRingChanging = false
 
   constructor (init: RosterInit) {
-    const { groups, isOther } = init
     this.#init = init
     this.view = new View(init.self.id, {
-      isStore: init.isStore === true,
-      onlyAsks: init.self.weight === 0 || init.mayLackPlace === true,
-      hasGroup: name => groups.has(name),
-      termsOf: name => groups.get(name)?.terms,
-      isOther
+      ...init,
+      mayBeOffRing: init.self.weight === 0 || init.mayLackPlace === true,
+      onGroupsChanged: () => { this.#ringChanged() }
     })
     this.view.put(init.self)
     this.past = new PastRings({
       self: init.self.id,
       view: this.view,
-      groups,
+      groups: init.groups,
       clock: init.clock,
       onSettled: () => { for (const group of init.groups.values()) group.memory.dropHandedOver() },
       onQuiet: () => { for (const group of init.groups.values()) group.onTakeOverEnd() }
@@ -108,36 +102,6 @@ export class Roster {
   begin (group: string): void {
     this.view.begin(group)
     this.past.begin(group)
-  }
-
-  /**
-   * A member says that it lacks one of this node's groups. If it was only expected to have the group, its keys fall to
-   * the others.
-   */
-  deny (member: string, group: string): void {
-    if (this.view.deny(member, group)) this.#ringChanged()
-  }
-
-  /**
-   * A member has answered that it has neither the value nor a loader: its keys of the group fall to the members that
-   * load.
-   */
-  rest (member: string, group: string): void {
-    if (this.view.rest(member, group)) this.#ringChanged()
-  }
-
-  /** A member asks for a value of a group, so it has the group, whatever it said before. */
-  affirm (member: string, group: string): void {
-    if (this.view.affirm(member, group)) this.#ringChanged()
-  }
-
-  /**
-   * Call when a member's group turns out to be a different group from this node's of that name, or when a group of this
-   * node gets other settings.
-   */
-  groupsDiffer (): void {
-    this.view.forgetGroupRings()
-    this.#ringChanged()
   }
 
   drop (id: string, kind: 'leave' | 'fail', hasEnded = false): void {

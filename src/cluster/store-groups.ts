@@ -2,9 +2,8 @@
 // it needs no code for any of them.
 
 import { AnyCodec } from '../store/codec/any-codec.js'
-import { DEFAULT_FORMAT } from '../util/constants.js'
 import { groupSettings } from '../read/settings.js'
-import { makeTag } from './group-holders.js'
+import { announcedFormat } from './group-terms.js'
 import type { GroupTerms } from '../read/peers.js'
 import type { GroupSettings } from '../read/settings.js'
 
@@ -36,8 +35,7 @@ export function storeSettings (terms: GroupTerms | undefined, before?: GroupSett
   const { ttl = Infinity, staleWhileRevalidate = 0, staleIfError = 0, copies = 1, format, loadTimeout } = terms ?? {}
   // 'by value' stands for a function of the loading members, which the store does not have
   const of = (time: number | 'by value'): number => time === 'by value' ? 0 : time
-  const isExpected = (name: string): boolean =>
-    format === undefined || format === (name === DEFAULT_FORMAT ? DEFAULT_FORMAT : makeTag(name))
+  const isExpected = (name: string): boolean => format === undefined || format === announcedFormat(name)
   const codec = before?.codec
   const isSame = codec instanceof AnyCodec && codec.fits(isExpected)
   return {

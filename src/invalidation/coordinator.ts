@@ -100,7 +100,7 @@ export class Coordinator {
     const { group: name, key } = replacement
     const removal: Removal = { kind: 'keys', group: name, keys: [key] }
     if (this.#isOverdue(ticket, replacement)) return this.remove(ticket, removal, hop)
-    const owner = ring.owner(key, name)
+    const owner = ring.ringOf(name).owner(key)
     if (hop === 'owner' && owner !== undefined && owner !== ring.self) {
       return network
         .peer(owner)
@@ -206,7 +206,9 @@ export class Coordinator {
   #toBeToldLate (removal: Removal, from: string): Set<string> {
     const { ring, network, groups } = this.#init
     const answerer = (key: string): string | undefined =>
-      ring.owner(key, removal.group) === from ? ring.successor(key, removal.group) : ring.owner(key, removal.group)
+      ring.ringOf(removal.group).owner(key) === from
+        ? ring.ringOf(removal.group).successor(key)
+        : ring.ringOf(removal.group).owner(key)
     const owners = new Set(removal.kind === 'keys' ? removal.keys.map(key => answerer(key) ?? ring.self) : [ring.self])
     const hasAnswered = this.#groupsOf(removal).some(group => groups.get(group)?.hasAnswered)
     return owners.has(ring.self) && hasAnswered ? new Set([...owners, ...network.holders().keys()]) : owners
@@ -227,7 +229,7 @@ export class Coordinator {
           asked.set(id, asking)
           // a peer with a copy from this member has to forget it, even if it has heard of the removal
           const isTheirs =
-            removal.kind === 'keys' && removal.keys.every(key => ring.owner(key, removal.group) !== ring.self)
+            removal.kind === 'keys' && removal.keys.every(key => ring.ringOf(removal.group).owner(key) !== ring.self)
           if (isTheirs && (await asking)?.hasAll([ticket]) === true) return
           await announcer.tell([id], ticket, removal)
         })
@@ -258,7 +260,7 @@ export class Coordinator {
     if (removal.kind !== 'keys' || hop === 'forwarded') return this.#coordinate(ticket, removal)
     // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so
     // that the remover tells its members itself
-    const elsewhere = groupByOwner(removal.keys, key => ring.owner(key, removal.group))
+    const elsewhere = groupByOwner(removal.keys, key => ring.ringOf(removal.group).owner(key))
     elsewhere.delete(ring.self)
     const [digest] = await Promise.all([
       this.#coordinate(ticket, removal),
@@ -300,7 +302,7 @@ export class Coordinator {
       recent.note(removal, ticket, clock.now())
       // 1. this member forgets, and tells B; 2. B is the owner, and gives it a copy before it has heard; 3. B tells
       //    everybody but this member
-      const isOfOther = (key: string): boolean => ![ring.self, from].includes(ring.owner(key, removal.group))
+      const isOfOther = (key: string): boolean => ![ring.self, from].includes(ring.ringOf(removal.group).owner(key))
       if (removal.kind === 'keys' && removal.keys.some(isOfOther)) groups.get(removal.group)?.invalidateCopies(removal)
     }
   }
@@ -339,7 +341,7 @@ export class Coordinator {
   #answerers (removal: Removal, from: string): string[] | undefined {
     const { ring, ownedLately } = this.#init
     if (removal.kind !== 'keys' || ownedLately(removal.keys, removal.group)) return undefined
-    const owners = new Set(removal.keys.map(key => ring.owner(key, removal.group)))
+    const owners = new Set(removal.keys.map(key => ring.ringOf(removal.group).owner(key)))
     if (owners.has(ring.self)) return undefined
     for (const id of this.#joinedLately()) owners.add(id)
     owners.delete(from)

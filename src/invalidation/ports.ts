@@ -8,10 +8,8 @@ export interface Ring {
   /** Whether the peer is a member. */
   has (id: string): boolean
   /** All members but this node. */
-  others (): string[]
-  /** Returns the first member in the key's order that has the group. */
-  owner (key: string, group: string): string | undefined
-  successor (key: string, group: string): string | undefined
+  others (): readonly string[]
+  ringOf (group: string): { owner (key: string): string | undefined, successor (key: string): string | undefined }
 }
 
 export type Told = 'members' | 'members and holders'

@@ -241,7 +241,13 @@ export class Remover {
     const isReplaced = (key: string): boolean => this.#ownerOf(key, group) !== owner
     const next = [
       ['owner', groupByOwner(what.filter(isReplaced), key => this.#ownerOf(key, group))],
-      ['forwarded', groupByOwner(what.filter(key => !isReplaced(key)), key => ring.successor(key, group) ?? ring.self)]
+      [
+        'forwarded',
+        groupByOwner(
+          what.filter(key => !isReplaced(key)),
+          key => ring.ringOf(group).successor(key) ?? ring.self
+        )
+      ]
     ] as const
     return merge(next.flatMap(([hop, owners]) => [...owners].map(async ([id, keys]) => {
       try {
@@ -319,7 +325,7 @@ export class Remover {
   }
 
   #ownerOf (key: string, group: string): string {
-    return this.#init.ring.owner(key, group) ?? this.#init.ring.self
+    return this.#init.ring.ringOf(group).owner(key) ?? this.#init.ring.self
   }
 
   #newTicket (): Ticket {

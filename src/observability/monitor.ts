@@ -60,7 +60,7 @@ export class Monitor {
       maxBytes: () => memory.maxBytes,
       members: () => cache.members,
       missing: () => figures.events.missing,
-      share: () => cluster().view.shares().get(cluster().view.self) ?? 0
+      share: () => cluster().view.ring.shares().get(cluster().view.self) ?? 0
     })
     figures.usage.waits.onWait = (ms, times) => { this.metrics?.waited(ms, times) }
   }
@@ -83,7 +83,7 @@ export class Monitor {
     this.metrics?.event('ring_change')
     for (const member of view.members) {
       const id = member.peerId.toString()
-      const replaced = this.figures.events.onRing(id, view.placeOf(id), member.self)
+      const replaced = this.figures.events.onRing(id, view.ringNameOf(id), member.self)
       if (replaced !== undefined && !this.#isLeaving) this.log.member('join', member, replaced, view.size)
     }
   }

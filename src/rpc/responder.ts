@@ -522,19 +522,17 @@ export interface Answerer<Question, Answer> {
 /**
  * Returns the handler that serves other members' GETs from this node's groups.
  *
- * @param denied - by member, the groups that it said it lacks @param onAsked - called when a member asks for a value of
- * such a group after all
+ * @param onAsked - called when a member asks for a value of a group
  * @throws GroupNotFoundError
  */
 export function servedBy (
   groups: ReadonlyMap<string, { serve(key: string, ask: Ask, caller: Abortable, asker: string): ServedValue }>,
-  denied: ReadonlyMap<string, ReadonlySet<string>>,
   onAsked: (member: string, group: string) => void
 ): GetHandler {
   return (peer, name, key, ask, caller, carrier = {}) => {
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
-    if (denied.size > 0 && denied.get(peer)?.has(name) === true) onAsked(peer, name)
+    onAsked(peer, name)
     if (!SERVE.start.hasSubscribers) return group.serve(key, ask, caller, peer)
     return traced(SERVE, async () => toKeep(group.serve(key, ask, caller, peer)), {
       peer,

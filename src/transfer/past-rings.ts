@@ -65,7 +65,7 @@ export class PastRings {
 
   /** The fingerprint of the ring by which a group has sorted its values: see {@link HashRing.mark}. */
   markOf (group: string): number {
-    return this.#present.markOf(group)
+    return this.#present.of(group).mark
   }
 
   /** Whether the last change only replaced other members on a group's ring: see {@link HashRing.keepsKeys}. */
@@ -108,7 +108,7 @@ export class PastRings {
     for (const [begun, at] of this.#begunAt) if (now - at > TAKE_OVER_WINDOW) this.#begunAt.delete(begun)
     if (this.#startedAt === -Infinity) return
     this.#begunAt.set(group, now)
-    this.#init.view.noteRing(group, this.#present)
+    this.#present.set(group, this.#init.view.ringOf(group).current)
   }
 
   /** To be called with each change of the ring. */
@@ -199,13 +199,13 @@ export class PastRings {
     const { joinedAt, joinedSince } = this.#joined(group)
     if (now - Math.max(this.#changedAt, joinedAt) > TAKE_OVER_WINDOW) return NOBODY
     const found: FormerOwner[] = []
-    const owner = view.owner(key, group)
+    const owner = group === undefined ? view.owner(key) : view.ringOf(group).owner(key)
     const copies = this.#copiesOf(group)
     const add = ([id, second]: readonly string[], since: number): void => {
       if (id === undefined || id === self || id === owner || found.some(known => known.id === id)) return
       // look further back: the holder may have confirmed a removal that the dead owner had not told all members of
       if (view.get(id) === undefined) add(second === undefined ? [] : [second], since - MISSED_MARGIN)
-      else if (group === undefined || view.hasGroup(id, group)) {
+      else if (group === undefined || view.ringOf(group).isAt(id)) {
         found.push({ id, since, ...(second === undefined ? {} : { second }) })
       }
     }

@@ -223,7 +223,7 @@ export class Replicator {
    */
   #recipientOf (group: string, key: string, isMoved: boolean): Recipient | undefined {
     const { self, view, clock } = this.#init
-    const id = isMoved ? view.placement(key, 1, group)[0] : this.#holderOf(group, key)
+    const id = isMoved ? view.ringOf(group).placement(key, 1)[0] : this.#holderOf(group, key)
     if (!this.#isOpen || id === undefined || id === self) return undefined
     if (!isMoved) this.#checkTimer ??= clock.setTimeout(this.#check, COPY_CHECK)
     return this.#recipient(id)
@@ -231,7 +231,7 @@ export class Replicator {
 
   /** The member that should have the second copy of a value, if this node owns it. */
   #holderOf (group: string, key: string): string | undefined {
-    const [owner, second] = this.#init.view.placement(key, 2, group)
+    const [owner, second] = this.#init.view.ringOf(group).placement(key, 2)
     return owner === this.#init.self ? this.#heir ?? second : undefined
   }
 
@@ -290,7 +290,7 @@ export class Replicator {
     const { view, groups } = this.#init
     if (
       !this.#isOpen ||
-      (this.#heir === undefined && (!view.hasSeveralKeepers || groups.get(group)?.hasCopies !== true))
+      (this.#heir === undefined && (view.ownerCount < 2 || groups.get(group)?.hasCopies !== true))
     ) { return }
     const keys = this.#new.get(group)
     if (keys === undefined) this.#new.set(group, new Set([key]))
@@ -358,7 +358,7 @@ export class Replicator {
         const [owner, second] = placement(rings.of(group), key, 2)
         return owner === self && second === id
       })
-    const copied = new Map([...groups].filter(([, { hasCopies }]) => hasCopies && view.hasSeveralKeepers))
+    const copied = new Map([...groups].filter(([, { hasCopies }]) => hasCopies && view.ownerCount > 1))
     const isThrough = await this.#goThrough(
       inTurns(copied, false),
       value => {

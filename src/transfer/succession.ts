@@ -230,7 +230,7 @@ export class Succession {
     const { view } = this.#init
     // the predecessor may join again, and then its second copies follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
-    if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && !view.hasKeepers))) {
+    if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
       void this.#take(this.#init.self)
     }
     // a process that had this place is there again
@@ -249,7 +249,7 @@ export class Succession {
   #wait (): void {
     this.#stopTimer()
     this.#timer = this.#init.clock.setTimeout(() => {
-      this.#look(this.#init.view.hasKeepers ? PATIENCE - HANDED_ON : 0)
+      this.#look(this.#init.view.ownerCount > 0 ? PATIENCE - HANDED_ON : 0)
     }, HANDED_ON)
   }
 

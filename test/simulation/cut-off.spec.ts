@@ -54,7 +54,7 @@ describe('a member that was cut off, and is well,', function () {
     const [owner, remover, other] = cluster.nodes
     cluster.start(owner, remover, other)
     await cluster.run(WARM_UP)
-    const key = KEYS.find(key => owner.core.view.owners(key, 2).join() === [owner.id, remover.id].join()) ?? ''
+    const key = KEYS.find(key => owner.core.view.ringOf('g').owners(key, 2).join() === [owner.id, remover.id].join()) ?? ''
     // a copy is kept of what is asked for again
     for (let i = 0; i < 3; i++) await cluster.done(other.group.get(key))
     cluster.cut([owner], [other])
@@ -71,7 +71,7 @@ describe('a member that was cut off, and is well,', function () {
     const [owner, next, setter, other] = cluster.nodes
     cluster.start(owner, next, setter, other)
     await cluster.run(WARM_UP)
-    const key = KEYS.find(key => owner.core.view.owners(key, 2).join() === [owner.id, next.id].join()) ?? ''
+    const key = KEYS.find(key => owner.core.view.ringOf('g').owners(key, 2).join() === [owner.id, next.id].join()) ?? ''
     await cluster.done(other.group.get(key))
     cluster.cut([owner], [other])
     const value = { key, version: cluster.origin.update(key), source: 0 }

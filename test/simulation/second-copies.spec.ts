@@ -106,7 +106,7 @@ describe('with second copies, what a killed process had', () => {
   it('is not what was removed while the next in line had lost touch with the owner', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const [caller, owner, successor] = cluster.nodes
-    const removed = KEYS.filter(key => caller.core.view.owners(key, 2).join() === [owner.id, successor.id].join())
+    const removed = KEYS.filter(key => caller.core.view.ringOf('g').owners(key, 2).join() === [owner.id, successor.id].join())
     expect(removed, what).to.not.have.length(0)
     cluster.cut([owner, caller], [successor])
     for (const key of removed) cluster.origin.update(key)
@@ -147,7 +147,7 @@ describe('with second copies, what a killed process had', () => {
   it('is lost only where both copies were, when two are killed at once', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const victims = cluster.nodes.slice(1, 3)
-    const lost = KEYS.filter(key => cluster.nodes[0].core.view.owners(key, 2).every(id => victims.some(victim => victim.id === id)))
+    const lost = KEYS.filter(key => cluster.nodes[0].core.view.ringOf('g').owners(key, 2).every(id => victims.some(victim => victim.id === id)))
     cluster.kill(...victims)
     await cluster.run(SETTLED)
     expect((await cluster.loads()).sort(), what).to.deep.equal(lost.sort())

@@ -202,8 +202,7 @@ export class VirtualCluster<Name extends string> {
   }
 
   keys (count: number, ...order: Name[]): string[] {
-    const ring = new HashRing()
-    for (const name of new Set([...this.names, ...order])) ring.addPeer({ id: name, name, weight: 1 })
+    const ring = new HashRing(Array.from(new Set([...this.names, ...order]), (name) => ({ id: name, name, weight: 1 })))
     const keys: string[] = []
     for (let i = 0; keys.length < count; i++) {
       if (ring.owners(hash32(`k${i}`), order.length).join() === order.join()) keys.push(`k${i}`)

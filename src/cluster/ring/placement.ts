@@ -1,5 +1,4 @@
-// Says which members should have the value of a key. transfer/replicator.ts sends the value to them, and members that
-// need a second copy look for it there.
+// Says which members should have the value of a key: its owner, and the holder of its replica.
 
 import { hash32 } from './hash-ring.js'
 import type { HashRing, RingPeer } from './hash-ring.js'
@@ -9,7 +8,7 @@ import type { HashRing, RingPeer } from './hash-ring.js'
  * machine, else the next one: a machine that dies takes all its members with it. All members get the same result, since
  * each announces where it runs.
  *
- * While the machine of the owner or of its successor is not known, the successor has the copy.
+ * While the machine of the owner or of its successor is not known, the successor has the replica.
  *
  * @param ring - the ring of the members that have the key's group
  * @param joined - the number of members at the head of the line to skip, as if they had not joined yet
@@ -24,7 +23,7 @@ export function placement (ring: HashRing, key: string, copies: 1 | 2, joined = 
   if (here?.machine === undefined || next?.machine === undefined || isFarAway(next, here)) return [owner, successor]
   const before = line.slice(0, joined)
   const nearest = (fits: (peer: RingPeer, here: RingPeer) => boolean): string | undefined =>
-    ring.nearest(hash, peer => fits(peer, here) && !before.includes(peer.id))
+    ring.owner(hash, peer => fits(peer, here) && !before.includes(peer.id))
   const byZone = (fits: typeof isFarAway): string | undefined => here.zone === undefined ? undefined : nearest(fits)
   // people try zones out on one machine. Where there is another machine, that is safer
   const elsewhere =

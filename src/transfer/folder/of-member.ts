@@ -31,7 +31,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
-    isOwn: (key, group) => view.owner(key, group) === init.self,
+    isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
     mayTake: () => coherence.mayTakeOver(),
     take: (group, format, values, { heard, since }) => {
       const { takeOverCheck } = coherence

@@ -98,8 +98,7 @@ export class Checker {
   checkOwners (network: Network): void {
     let expected: string | undefined
     for (const { membership, name } of network.processes) {
-      const ring = new HashRing()
-      for (const record of membership.present()) ring.addPeer(record)
+      const ring = new HashRing(membership.present())
       // `owner` would make a table, which pays for more keys than these
       const owners = KEYS.map(hash => ring.owners(hash, 1)).join()
       expected ??= owners

@@ -7,7 +7,7 @@ import { Membership } from '../../../src/cluster/membership/membership.js'
 import { RingCore } from '../../../src/cluster/ring-core.js'
 import { RingPeers } from '../../../src/cluster/ring-peers.js'
 import { groupSettings } from '../../../src/read/settings.js'
-import { tellGroups } from '../../../src/cluster/group-holders.js'
+import { encodeGroups } from '../../../src/cluster/group-terms.js'
 import { valuesOfMember } from '../../../src/transfer/folder/of-member.js'
 import { peerIdOf } from './sim-transport.js'
 import type { GroupOptions } from '../../../src/api/types/group.js'
@@ -111,5 +111,5 @@ export function createMember (process: SimNode, init: MemberInit): Member {
 export function announceGroup<V> (name: string, options: GroupOptions<V>): string {
   const { ttl = Infinity, copies = 1 } = options
   const terms = { hasLoader: options.load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
-  return tellGroups([name], () => ({ ...terms, staleWhileRevalidate: 0, staleIfError: 0 })) as string
+  return encodeGroups([[name, { terms: { ...terms, staleWhileRevalidate: 0, staleIfError: 0 } }]]) as string
 }

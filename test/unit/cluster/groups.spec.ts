@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { applicationOf } from '../../../src/cluster/applications.js'
-import { tellGroups } from '../../../src/cluster/group-holders.js'
+import { encodeGroups, tagOf } from '../../../src/cluster/group-terms.js'
+import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
 import { View } from '../../../src/cluster/view.js'
 import { MAX_RECORD_BYTES } from '../../../src/util/constants.js'
 import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
@@ -11,16 +12,35 @@ import { A, B, C, record, viewOf } from './view-fixture.js'
 import type { GroupTerms } from '../../../src/read/peers.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`)
-const ownersIn = (view: View, group?: string): string[] => [...new Set(KEYS.map(key => view.owner(key, group) ?? 'nobody'))].sort()
-const told = (id: string, ...groups: string[]): ReturnType<typeof record> => record(id, { groups: tellGroups(groups) as string })
+const ownersIn = (view: View, group?: string): string[] => [...new Set(KEYS.map(key => (group === undefined ? view : view.ringOf(group)).owner(key) ?? 'nobody'))].sort()
+const told = (id: string, ...groups: string[]): ReturnType<typeof record> => record(id, { groups: groups.map(tagOf).join('') })
+const terms = (hasLoader: boolean, ttl = Infinity): GroupTerms => ({ hasLoader, ttl, staleWhileRevalidate: 0, staleIfError: 0, copies: 1, format: 'messagepack' })
+const pages = (terms: GroupTerms): Map<string, { terms: GroupTerms }> => new Map([['pages', { terms }]])
+
+/** Runs `change`, and returns whether the view reported a change of a group's ring. */
+function reports (view: View, change: () => unknown): boolean {
+  const { version } = view
+  change()
+  return view.version !== version
+}
 
 describe('the keys of a group', () => {
   it('are those of the members that have it, each key the first one\'s in its order', () => {
-    const view = new View(A, { hasGroup: name => name === 'pages' })
+    const view = new View(A, { groups: pages(terms(true)) })
     for (const member of [record(A), told(B, 'jobs'), told(C, 'jobs', 'pages')]) view.put(member)
     expect([ownersIn(view), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([[A, B, C], [A, C], [B, C]])
-    for (const key of KEYS) expect(view.owners(key, 3, 'pages')).to.deep.equal(view.owners(key, 3).filter(id => id !== B))
+    for (const key of KEYS) expect(view.ringOf('pages').owners(key, 3)).to.deep.equal(view.ring.owners(hash32(key), 3).filter(id => id !== B))
     expect(ownersIn(view, 'nobody has it')).to.deep.equal(['nobody'])
+  })
+
+  it('are on the same ring object until the members that have it change', () => {
+    const view = viewOf(A, B)
+    const ring = view.ringOf('pages')
+    const before = ring.current
+    view.put(told(C, 'jobs'))
+    expect(ring.current).to.equal(before)
+    view.remove(B)
+    expect([before.size, ring.current.size]).to.deep.equal([2, 1])
   })
 
   it('are also those of members that do not tell which groups they have, as of an older version', () => {
@@ -32,8 +52,8 @@ describe('the keys of a group', () => {
   it('are not those of such a member that says that it has it not, until it asks for a value', () => {
     const view = viewOf(A, B)
     view.begin('pages')
-    expect([view.deny(B, 'pages'), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([true, [A], [A, B]])
-    expect([view.affirm(B, 'jobs'), view.affirm(B, 'pages'), view.affirm(B, 'pages'), ownersIn(view, 'pages')]).to.deep.equal([false, true, false, [A, B]])
+    expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([true, [A], [A, B]])
+    expect([reports(view, () => { view.askedBy(B, 'jobs') }), reports(view, () => { view.askedBy(B, 'pages') }), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([false, true, false, [A, B]])
   })
 
   it('are also those of members that were there when this one began it, until they say that they have it not, and once they tell it', () => {
@@ -42,10 +62,10 @@ describe('the keys of a group', () => {
     view.begin('pages')
     view.put(told(C))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
-    expect([view.deny(B, 'pages'), view.deny(B, 'pages'), ownersIn(view, 'pages')]).to.deep.equal([true, false, [A]])
+    expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages')]).to.deep.equal([true, false, [A]])
     for (const id of [B, C]) expect(view.put(told(id, 'pages'))).to.include({ groupsChanged: true, ringChanged: false })
     // asked before it began it, it is answered late
-    expect([view.deny(B, 'pages'), ownersIn(view, 'pages')]).to.deep.equal([false, [A, B, C]])
+    expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages')]).to.deep.equal([false, [A, B, C]])
   })
 
   it('are told in few bytes, and not at all where even these are too many: then a member is taken to have each group', () => {
@@ -53,7 +73,8 @@ describe('the keys of a group', () => {
     const long = { ...told(A, ...names(1_000)), name: 'é'.repeat(127) }
     expect(encodeRecord(long).byteLength).to.be.lessThan(MAX_RECORD_BYTES * 0.6)
     expect(decodeRecord(encodeRecord(long))).to.deep.equal(long)
-    expect(tellGroups(names(1_001))).to.equal(undefined)
+    const encoded = (count: number): string | undefined => encodeGroups(names(count).map(name => [name, { terms: terms(true) }]))
+    expect([encoded(1_000)?.length, encoded(1_001)]).to.deep.equal([4_000, undefined])
     const { groups: _groups, ...rest } = { ...long, addresses: Array.from({ length: 16 }, () => `/dns4/${'x'.repeat(300)}`) }
     expect(decodeRecord(encodeRecord({ ...rest, groups: long.groups as string }))).to.deep.equal(rest)
   })
@@ -92,71 +113,71 @@ describe('an application', () => {
 })
 
 describe('the keys of a group that some members load', () => {
-  const terms = (hasLoader: boolean, ttl = Infinity): GroupTerms => ({ hasLoader, ttl, staleWhileRevalidate: 0, staleIfError: 0, copies: 1, format: 'messagepack' })
-  const saying = (id: string, hasLoader: boolean, ttl?: number): ReturnType<typeof record> => record(id, { groups: tellGroups(['pages'], () => terms(hasLoader, ttl)) as string })
+  const saying = (id: string, hasLoader: boolean, ttl?: number): ReturnType<typeof record> => record(id, { groups: encodeGroups(pages(terms(hasLoader, ttl))) as string })
 
   it('go by the terms of a member that chose them, with a loadTimeout that a timer can take', () => {
     const view = new View(A, { isStore: true })
-    const announce = (id: string, rest: Partial<GroupTerms>): void => { view.put(record(id, { groups: tellGroups(['pages'], () => ({ ...terms(false), ...rest })) as string })) }
+    const announce = (id: string, rest: Partial<GroupTerms>): void => { view.put(record(id, { groups: encodeGroups(pages({ ...terms(false), ...rest })) as string })) }
     announce(B, { isOnlyNamed: true })
-    expect(view.termsElsewhere('pages')).to.equal(undefined)
+    expect(view.ringOf('pages').termsElsewhere()).to.equal(undefined)
     announce(C, { loadTimeout: 500 })
-    expect(view.termsElsewhere('pages')).to.deep.equal({ ...terms(false), loadTimeout: 500 })
+    expect(view.ringOf('pages').termsElsewhere()).to.deep.equal({ ...terms(false), loadTimeout: 500 })
     for (const loadTimeout of [0, 2 ** 31, NaN]) {
       announce(C, { loadTimeout })
-      expect(view.termsElsewhere('pages')).to.deep.equal(terms(false))
+      expect(view.ringOf('pages').termsElsewhere()).to.deep.equal(terms(false))
     }
   })
 
   it('are theirs alone, and those of members that do not say whether they do', () => {
-    const view = new View(A, { termsOf: () => terms(false) })
+    const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), saying(B, true, 60_000), saying(C, false)]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([B])
-    expect(view.loadedUnder('k', 'pages')?.ttl).to.equal(60_000)
+    expect(view.ringOf('pages').loadedUnder('k')?.ttl).to.equal(60_000)
     view.put(told(C, 'pages'))
     expect(ownersIn(view, 'pages')).to.deep.equal([B, C])
   })
 
   it('no longer go by the terms of a member that loaded them and has left without a change of the ring', () => {
-    const view = new View(A, { termsOf: () => terms(false) })
+    const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A, { weight: 0 }), record(B), { ...saying(C, true, 60_000), weight: 0 }]) view.put(member)
-    expect(view.loadedUnder('k', 'pages')?.ttl).to.equal(60_000)
+    expect(view.ringOf('pages').loadedUnder('k')?.ttl).to.equal(60_000)
     expect(view.remove(C)?.ringChanged).to.equal(false)
-    expect(view.loadedUnder('k', 'pages')).to.equal(undefined)
+    expect(view.ringOf('pages').loadedUnder('k')).to.equal(undefined)
   })
 
   it('are everybody\'s where nobody loads it, or is known to', () => {
-    const view = new View(A, { termsOf: () => terms(false) })
+    const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), saying(B, false), told(C, 'pages')]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B, C])
-    expect(view.loadedUnder(KEYS.find(key => view.owner(key, 'pages') === B) ?? '', 'pages')).to.equal(undefined)
+    expect(view.ringOf('pages').loadedUnder(KEYS.find(key => view.ringOf('pages').owner(key) === B) ?? '')).to.equal(undefined)
   })
 
-  it('are not those of a member that says nothing, and has answered that there is no value, whatever it asks for', () => {
-    const view = viewOf(A, B)
-    expect([view.rest(B, 'pages'), view.rest(B, 'pages'), view.affirm(B, 'pages'), ownersIn(view, 'pages')]).to.deep.equal([true, false, false, [A]])
+  it('are not those of a member that announces no terms, and has answered that there is no value, whatever it asks for', () => {
+    const view = viewOf(A)
+    view.put(told(B, 'pages'))
+    expect([reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([true, false, false, [A]])
     view.put(saying(B, true))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
   })
 
   it('stay with who keeps them where those that load own no keys, also when it has answered that there is no value', () => {
-    const view = new View(A, { termsOf: () => terms(true) })
+    const view = new View(A, { groups: pages(terms(true)) })
     for (const member of [record(A, { weight: 0 }), saying(B, false)]) view.put(member)
-    expect([view.rest(B, 'pages'), ownersIn(view, 'pages')]).to.deep.equal([false, [B]])
+    expect([reports(view, () => view.ringOf('pages').lacksLoader(B)), ownersIn(view, 'pages')]).to.deep.equal([false, [B]])
   })
 
   it('have values that others load for a member to keep only as long as it owns them', () => {
-    const view = new View(A, { termsOf: () => terms(false) })
+    const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), told(B), { ...saying(C, true), weight: 0 }]) view.put(member)
     view.begin('pages')
-    expect([view.loaders('pages'), view.loaders('pages', B), view.mayLoad('pages')]).to.deep.equal([[C], [C], [B, C]])
+    expect([view.ringOf('pages').loaders(), view.ringOf('pages').loaders(B), view.ringOf('pages').mayLoad()]).to.deep.equal([[C], [C], [B, C]])
     view.put(saying(B, true))
-    expect([view.loaders('pages'), view.loaders('pages', B), view.mayLoad('pages')]).to.deep.equal([[], [], [B, C]])
+    expect([view.ringOf('pages').loaders(), view.ringOf('pages').loaders(B), view.ringOf('pages').mayLoad()]).to.deep.equal([[], [], [B, C]])
   })
 
   it('come with terms that members of the released version read as no group of theirs', () => {
-    const text = tellGroups(['pages', 'jobs'], name => terms(name === 'jobs', 90_000.5)) as string
-    expect(text.startsWith(tellGroups(['pages', 'jobs']) as string)).to.equal(true)
+    const text = encodeGroups(['pages', 'jobs'].map(name => [name, { terms: terms(name === 'jobs', 90_000.5) }])) as string
+    expect(text.startsWith(['pages', 'jobs'].map(tagOf).sort().join(''))).to.equal(true)
     expect(text).to.match(/!(.{4}n?,90000.5,,,;){2}$/)
   })
 })

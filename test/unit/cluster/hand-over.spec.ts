@@ -79,10 +79,10 @@ function start (groups: Record<string, Record<string, number>>): Fixture {
       self: 'me',
       view: {
         ids: ['me', 'a', 'b', 'c'],
-        hasSeveralKeepers: true,
+        ownerCount: 2,
         get: () => undefined,
         rings: () => undefined,
-        placement: (key: string) => key.startsWith('nobody') ? [] : key.startsWith('me') ? ['me'] : [key[0]]
+        ringOf: () => ({ placement: (key: string) => key.startsWith('nobody') ? [] : key.startsWith('me') ? ['me'] : [key[0]] })
       },
       groups: new Map(Object.entries(moved).map(([name, keys]) => [name, server(keys)])),
       network: { peer: (id: string) => ({ call: (_message: unknown, copies: Copies) => give(id, copies), touch: () => fixture.touch(id) }) },

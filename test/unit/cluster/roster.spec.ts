@@ -3,7 +3,7 @@ import { Roster } from '../../../src/cluster/roster.js'
 import { MAX_MEMBERS } from '../../../src/util/constants.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { A, B, C, record } from './view-fixture.js'
-import { tellGroups } from '../../../src/cluster/group-holders.js'
+import { tagOf } from '../../../src/cluster/group-terms.js'
 import type { RosterInit } from '../../../src/cluster/roster.js'
 
 function start (mayJoin?: (id: string) => boolean, groups: RosterInit['groups'] = new Map()): { roster: Roster, heard: string[] } {
@@ -30,7 +30,7 @@ describe('who is on the ring of a node', () => {
       await settled()
       return changes
     }
-    expect([await join(1, ''), await join(2, tellGroups(['g']) as string)]).to.deep.equal([0, 1])
+    expect([await join(1, ''), await join(2, tagOf('g'))]).to.deep.equal([0, 1])
     expect(heard).to.deep.equal([`join ${B}`, 'ring', 'ring'])
     roster.past.stop()
   })

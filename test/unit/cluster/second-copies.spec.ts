@@ -277,7 +277,7 @@ describe('the second copy of a value', () => {
     }
     const copier = new Replicator({
       self: 'me',
-      view: { rings, hasSeveralKeepers: true, placement: () => ['me', successor], get: (id: string) => id === successor ? {} : undefined },
+      view: { rings, ownerCount: 2, ringOf: () => ({ placement: () => ['me', successor] }), get: (id: string) => id === successor ? {} : undefined },
       groups: new Map([['g', { format: '', hasCopies: true, memory: { inTouch: () => {}, isMoved: () => false, keys: (isMoved: boolean) => (isMoved ? [] : own).map(key => ({ key }))[Symbol.iterator](), toSend: (key: string) => ({ key, bytes: place.fill(1), ttl: 1_000, age: 0, tags: [] }) } }]]),
       network: { peer: () => ({ call }) },
       coherence: { fence, takeOverCheck: { outlived: () => [] } },

@@ -24,7 +24,7 @@ export function viewOf (self: string, ...others: string[]): View {
 /** The first of k0, k1, … whose members come in this order. */
 export function keyRanked (view: View, ...order: string[]): string {
   for (let i = 0; i < 10_000; i++) {
-    const ranked = view.owners(`k${i}`, order.length)
+    const ranked = view.ringOf('g').owners(`k${i}`, order.length)
     if (order.every((id, place) => ranked[place] === id)) return `k${i}`
   }
   throw new Error(`no key of 10,000 has the order ${order.join()}`)

@@ -41,6 +41,7 @@ export class FakeNetwork implements Ring, Others {
 
   has (id: string): boolean { return this.ring.includes(id) }
   others (): string[] { return this.ring.filter(id => id !== this.self) }
+  ringOf (): this { return this }
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
   holders (): ReadonlyMap<string, number> { return this.held }

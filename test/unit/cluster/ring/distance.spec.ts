@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { bearingOf, distanceOf, rankOf, slotOf, SLOTS } from '../../../../src/cluster/ring/hash-ring.js'
+import { permutationOf, distanceOf, rankOf, slotOf, SLOTS } from '../../../../src/cluster/ring/hash-ring.js'
 
 describe('the distance of a slot', () => {
   for (const name of ['', 'a', 'web-1', 'web-2', '10.0.0.1:7000', '日本語']) {
     it(`has each rank once for a member named '${name}'`, () => {
-      const { offset, factor } = bearingOf(name)
+      const { offset, factor } = permutationOf(name)
       const taken = new Uint8Array(SLOTS)
       let repeated = 0
       for (let slot = 0; slot < SLOTS; slot++) {

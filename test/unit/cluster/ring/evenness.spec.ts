@@ -14,9 +14,7 @@ const WEIGHTS = [0.5, 1, 1, 1.5, 2, 2, 3, 4, 5, 10]
 const SLOT_HASHES = Uint32Array.from({ length: SLOTS / 4 }, (_, i) => i * 4 * (2 ** 32 / SLOTS))
 
 function ringOf (weights: readonly number[], naming: Family): HashRing {
-  const ring = new HashRing()
-  for (const [i, weight] of weights.entries()) ring.addPeer({ id: String(i), name: naming(i), weight })
-  return ring
+  return new HashRing(Array.from(weights.entries(), ([i, weight]) => ({ id: String(i), name: naming(i), weight })))
 }
 
 const equals = (count: number): number[] => Array.from({ length: count }, () => 1)
@@ -65,17 +63,15 @@ describe('the keys', () => {
     for (const [i, size] of SIZES.entries()) {
       const ring = rings[i] as HashRing
       const before = Array.from(SLOT_HASHES, hash => ring.owner(hash))
-      ring.addPeer({ id: 'newcomer', name: 'newcomer', weight: 1 })
+      const larger = new HashRing([...ring.peers, { id: 'newcomer', name: 'newcomer', weight: 1 }])
       let [moved, astray] = [0, 0]
       for (const [at, hash] of SLOT_HASHES.entries()) {
-        const owner = ring.owner(hash)
+        const owner = larger.owner(hash)
         if (owner === before[at]) continue
         moved++
         if (owner !== 'newcomer') astray++
       }
-      ring.removePeer('newcomer')
-      const back = SLOT_HASHES.every((hash, at) => ring.owner(hash) === before[at])
-      expect([astray, back], `${size} members`).to.deep.equal([0, true])
+      expect(astray, `${size} members`).to.equal(0)
       expect(moved / SLOT_HASHES.length * (size + 1), `${size} members`).to.be.within(0.95, 1.05)
     }
   })

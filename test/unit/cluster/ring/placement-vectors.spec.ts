@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
-import { bearingOf, distanceOf, rankOf, HashRing, hash32 } from '../../../../src/cluster/ring/hash-ring.js'
+import { permutationOf, distanceOf, rankOf, HashRing, hash32 } from '../../../../src/cluster/ring/hash-ring.js'
 
 interface Vectors {
   hashes: Array<{ text: string, hash: number, second: number }>
@@ -22,7 +22,7 @@ describe('the test vectors of placement', () => {
   it('are those of the ranks', () => {
     expect(vectors.ranks).to.have.length(6)
     for (const { name, offset, factor, ranks } of vectors.ranks) {
-      expect(bearingOf(name), name).to.deep.equal({ offset, factor })
+      expect(permutationOf(name), name).to.deep.equal({ offset, factor })
       for (const [slot, rank] of Object.entries(ranks)) expect(rankOf(Number(slot), offset, factor), `${name} ${slot}`).to.equal(rank)
     }
   })
@@ -35,8 +35,7 @@ describe('the test vectors of placement', () => {
   it('are those of owners and successors', () => {
     expect(vectors.rings).to.have.length(4)
     for (const { members, owners } of vectors.rings) {
-      const ring = new HashRing()
-      for (const { name, weight } of members) ring.addPeer({ id: name, name, weight })
+      const ring = new HashRing(Array.from(members, ({ name, weight }) => ({ id: name, name, weight })))
       for (const [key, names] of Object.entries(owners)) {
         expect(ring.owners(hash32(key), names.length), key).to.deep.equal(names)
         expect(ring.owner(hash32(key)), key).to.equal(names[0])

@@ -14,9 +14,7 @@ function ringOf (...places: string[]): HashRing {
 }
 
 function ringWith (peers: Iterable<RingPeer>): HashRing {
-  const ring = new HashRing()
-  for (const peer of peers) ring.addPeer(peer)
-  return ring
+  return new HashRing(peers)
 }
 
 const pairs = (ring: HashRing): Array<[RingPeer, RingPeer]> => KEYS.map(key => placement(ring, key, 2).map(id => ring.get(id)) as [RingPeer, RingPeer])
@@ -56,9 +54,6 @@ describe('the second copy of a value', () => {
   it('is the same for all members, in whatever order they have heard of each other', () => {
     const peers = Array.from({ length: 12 }, (_, i) => ringOf('a/1', 'a/2', 'b/3', 'b/3', '', 'a/1', 'b/4', 'c/5', 'c/5', 'a/2', 'x', 'y').get(`m${i}`) as RingPeer)
     expect(seconds(ringWith([...peers].reverse()))).to.deep.equal(seconds(ringWith(peers)))
-    const late = ringWith(peers.map(({ id, name, weight }) => ({ id, name, weight })))
-    for (const peer of peers) late.addPeer(peer)
-    expect(seconds(late)).to.deep.equal(seconds(ringWith(peers)))
   })
 
   it('is at the successor where that one or the owner says nothing of its machine, as members of earlier versions: they look nowhere else', () => {

@@ -1,0 +1,191 @@
+// The ring of one group: only members that have the group own its keys, and if some of them load it, only those.
+
+import { tagOf } from './group-terms.js'
+import { HashRing, hash32 } from './ring/hash-ring.js'
+import { placement } from './ring/placement.js'
+import type { GroupTerms } from '../read/peers.js'
+import type { MemberGroups } from './member-groups.js'
+import type { RingPeer } from './ring/hash-ring.js'
+
+/** What this node knows of its own groups. */
+export interface OwnGroups {
+  /** @default this node has every group, and announces no terms */
+  readonly groups?: ReadonlyMap<string, { readonly terms: GroupTerms }>
+  /** This node is a store: it has every group, with the settings of the members that load it. @default false */
+  readonly isStore?: boolean | undefined
+  /** Whether a member's group of that name is a different group from this node's. @default no */
+  readonly isOther?: ((member: string, group: string) => boolean) | undefined
+}
+
+/** What the ring of a group follows from; see view.ts. */
+export interface RingSource {
+  readonly self: string
+  readonly own: OwnGroups
+  /** Changes whenever the ring of any group may have changed. */
+  readonly version: number
+  /** The ring of all members. */
+  readonly ring: HashRing
+  others (): readonly string[]
+  get (id: string): { readonly weight: number } | undefined
+  groupsOf (id: string): MemberGroups | undefined
+  /** Returns the ring of some of the peers on {@link ring}. */
+  subRing (peers: readonly RingPeer[]): HashRing
+  /** Reports that something other than a member's record has changed the ring of a group. */
+  groupsChanged (): void
+}
+
+export class GroupRing {
+  readonly #view: RingSource
+  readonly #group: string
+  readonly #tag: string
+  /** The version of the view for which the next two fields hold. */
+  #version = -1
+  #ring = new HashRing()
+  /** The terms of a member that says that it loads the group. */
+  #loaderTerms: GroupTerms | undefined
+
+  constructor (view: RingSource, group: string) {
+    this.#view = view
+    this.#group = group
+    this.#tag = tagOf(group)
+  }
+
+  /** The present ring. It stays the same object until the peers on it change. */
+  get current (): HashRing {
+    if (this.#version !== this.#view.version) this.#update()
+    return this.#ring
+  }
+
+  /** The member that is responsible for a key; undefined when no member is, not even this node. */
+  owner (key: string): string | undefined {
+    return this.current.owner(hash32(key))
+  }
+
+  /** The owner of a key and its successors. */
+  owners (key: string, count: number): string[] {
+    return this.current.owners(hash32(key), count)
+  }
+
+  /** The member next in line for a key, which is asked when the owner cannot be. */
+  successor (key: string): string | undefined {
+    return this.owners(key, 2)[1]
+  }
+
+  /** The members that should have the value of a key: see ring/placement.ts. */
+  placement (key: string, copies: 1 | 2): readonly string[] {
+    return placement(this.current, key, copies)
+  }
+
+  /** Whether a member has the group, as far as this node knows. */
+  isAt (member: string): boolean {
+    const { self, own } = this.#view
+    if (member === self) return own.groups?.has(this.#group) !== false
+    return this.#view.groupsOf(member)?.has(this.#group, this.#tag) !== false &&
+      own.isOther?.(member, this.#group) !== true
+  }
+
+  /**
+   * A member's terms; undefined = it lacks the group or announces no terms. A store announces none, so it is an owner
+   * whoever loads.
+   */
+  termsOf (member: string): GroupTerms | undefined {
+    const { self, own } = this.#view
+    if (member !== self) return this.#view.groupsOf(member)?.announced?.get(this.#tag)
+    return own.isStore === true ? undefined : own.groups?.get(this.#group)?.terms
+  }
+
+  /**
+   * The terms of the first other member that loads the group, else of the first that gave it options, else of the first
+   * that makes its values. Since the first counts, a deploy's new settings apply only at its end.
+   */
+  termsElsewhere (): GroupTerms | undefined {
+    const all = this.#view.others()
+      .flatMap(id => this.termsOf(id) ?? [])
+      .filter(({ isOnlyNamed, makesValues }) => isOnlyNamed !== true || makesValues === true)
+    const first =
+      all.find(({ hasLoader }) => hasLoader) ?? all.find(({ isOnlyNamed }) => isOnlyNamed !== true) ?? all[0]
+    // members of earlier releases do not announce `copies`
+    return first && { ...first, copies: all.some(({ copies }) => copies === 2) ? 2 : 1 }
+  }
+
+  /**
+   * The terms of a key's owner, if others load the group and this node does not. Until the owner has announced its
+   * terms, those of another member that loads.
+   */
+  loadedUnder (key: string): GroupTerms | undefined {
+    const { self } = this.#view
+    const owner = this.termsOf(self)?.hasLoader === false ? this.owner(key) : undefined
+    if (owner === undefined || owner === self) return undefined
+    const terms = this.termsOf(owner)
+    return terms?.hasLoader === true ? terms : this.#loaderTerms
+  }
+
+  /** Other members that load the group, and those that may load it but whose announcement has not arrived yet. */
+  mayLoad (): string[] {
+    return this.#view.others().filter(id => this.termsOf(id)?.hasLoader ?? this.#isAwaited(id))
+  }
+
+  /**
+   * The members that can load a value for this node, which has no loader. A store keeps values for all members, any
+   * other node only for members of weight 0.
+   *
+   * @param asker - the member that wants the value. It comes first if it may load the group
+   */
+  loaders (asker?: string): readonly string[] {
+    const view = this.#view
+    // 1. this node hears that B loads the group, and owns a key now; 2. B has not heard that this node does not, and
+    // asks it for the value. If B loaded that for this node, B would not keep it, and would load it again as the owner.
+    // So this node answers that it has nothing, from which B learns who the owner is
+    if (!this.current.has(view.self)) return []
+    const isStore = view.own.isStore === true
+    const mayLoad = (id: string): boolean => asker !== undefined && ((isStore && id === asker) || this.#isAwaited(id))
+    return view.others()
+      .filter(id => (isStore || view.get(id)?.weight === 0) && (this.termsOf(id)?.hasLoader ?? mayLoad(id)))
+      .sort((a, b) => Number(b === asker) - Number(a === asker))
+  }
+
+  /**
+   * A member that was asked says that it lacks the group. If it was only expected to have the group, its keys fall to
+   * the others.
+   */
+  lacksGroup (member: string): void {
+    const groups = this.#view.groupsOf(member)
+    if (groups?.assumed.get(this.#group) !== 'expected') return
+    groups.assumed.set(this.#group, 'denied')
+    if (!groups.has(this.#group, this.#tag)) this.#view.groupsChanged()
+  }
+
+  /**
+   * An owner has answered that it has neither the value nor a loader: its keys fall to the members that load.
+   * @returns false = it announces no groups, as a store that found nobody to load the value, and goes on owning its
+   * keys
+   */
+  lacksLoader (member: string): boolean {
+    const groups = this.#view.groupsOf(member)
+    if (groups?.announced === undefined) return false
+    // if no other member on the ring may load the group, this one goes on keeping its values
+    if (this.#view.ring.peers.some(({ id }) => id !== member && this.termsOf(id)?.hasLoader !== false)) {
+      if (groups.has(this.#group, this.#tag)) this.#view.groupsChanged()
+      groups.assumed.set(this.#group, 'no loader')
+    }
+    return true
+  }
+
+  #isAwaited (member: string): boolean {
+    return this.#view.groupsOf(member)?.isAwaited(this.#group) === true
+  }
+
+  #update (): void {
+    const view = this.#view
+    this.#version = view.version
+    const holders = view.ring.peers.filter(({ id }) => this.isAt(id))
+    const loading = holders.map(({ id }) => this.termsOf(id)).find(terms => terms?.hasLoader)
+    const terms = loading ?? this.termsElsewhere()
+    this.#loaderTerms = terms?.hasLoader === true ? terms : undefined
+    const next = view.subRing(
+      holders.filter(({ id }) => loading === undefined || this.termsOf(id)?.hasLoader !== false)
+    )
+    const before = this.#ring.peers
+    if (next.size !== before.length || next.peers.some((peer, i) => peer !== before[i])) this.#ring = next
+  }
+}
