@@ -22,7 +22,7 @@ const LAYERS: readonly string[][] = [
   ['transport/'],
   ['cluster/membership/'],
   ['cluster/ring/', 'store/'],
-  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'util/'],
+  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'observability/usage/', 'util/'],
   ['api/types/']
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */

@@ -6,6 +6,7 @@ import { GroupNotFoundError, show } from './errors.js'
 import { Cancellation, abortReason, onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { GET, GET_MANY, REMOVE, traced } from '../observability/tracing.js'
 import {
+  checkKey,
   durationOption,
   functionOption,
   lifetime,
@@ -22,7 +23,6 @@ import { nextRound, untilNextRound, within } from '../util/clock.js'
 import { HOW_OLD, KEYS } from '../rpc/messages/read.js'
 import { Batch } from '../read/batch.js'
 import { warnOfForgottenReturn } from '../read/forgotten-return.js'
-import { checkKey } from '../read/cache-group.js'
 import { jittered } from '../read/local-loader.js'
 import { loadAt } from '../read/other-loaders.js'
 import type { Clock } from '../util/clock.js'

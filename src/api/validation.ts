@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { isIP } from 'node:net'
-import { MAX_HOSTNAME, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
+import { MAX_HOSTNAME, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
 import { show } from './errors.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../util/units.js'
 import type { Units } from '../util/units.js'
@@ -10,6 +10,21 @@ import type { Units } from '../util/units.js'
 /** @throws InvalidParametersError */
 export function refuse (what: string, expected: string, value: unknown): never {
   throw new InvalidParametersError(`${what}: expected ${expected}, got ${show(value)}`)
+}
+
+/**
+ * A key is any well-formed string of up to 65,535 bytes of UTF-8, the empty one included.
+ * Lone surrogates are refused: UTF-8 would fold them all into one character, and two keys into one.
+ */
+export function checkKey (key: unknown): asserts key is string {
+  // UTF-8 needs at most three bytes for a UTF-16 unit, so short keys need not be measured
+  if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key)
+}
+
+function checkUnusualKey (key: unknown): void {
+  if (typeof key !== 'string') refuse('key', 'a string', key)
+  if (Buffer.byteLength(key) > MAX_KEY_BYTES) refuse('key', `at most ${MAX_KEY_BYTES} bytes of UTF-8`, key)
+  if (!key.isWellFormed()) refuse('key', 'a well-formed string (no lone surrogates)', key)
 }
 
 /** An options object that may be missing; unknown names are refused, because they are most often typing errors. */

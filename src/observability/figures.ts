@@ -3,7 +3,7 @@
 // ten minutes of them, for a page that is opened after an incident.
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
-import { Usage } from '../read/usage.js'
+import { Usage } from './usage/usage.js'
 import { Day } from './day.js'
 import { MemberEvents } from './member-events.js'
 import { Sum } from './rates.js'

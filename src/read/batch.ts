@@ -5,7 +5,7 @@
 import { nextRound } from '../util/clock.js'
 import { MAX_ASKED_UNITS, MAX_BATCH_KEYS } from '../util/constants.js'
 import { OverloadedError } from '../api/errors.js'
-import { checkKey } from './cache-group.js'
+import { checkKey } from '../api/validation.js'
 import type { Entry } from '../store/entry.js'
 import type { Flight, Listener } from './flights.js'
 import type { CacheGroup, Part } from './cache-group.js'

@@ -12,7 +12,7 @@ import { NotStartedError } from '@libp2p/interface'
 import { Entry } from '../store/entry.js'
 import { GroupMemory } from '../store/group-memory.js'
 import { rightAfter } from '../util/clock.js'
-import { MAX_ASKED, MAX_KEY_BYTES, MAX_WAITING_GETS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
+import { MAX_ASKED, MAX_WAITING_GETS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
 import {
   CodecError,
   GroupNotFoundError,
@@ -26,12 +26,11 @@ import {
 import { reasonOf } from '../util/abort-signal.js'
 import { Flights } from './flights.js'
 import { stringsOf } from '../store/ascii-keys.js'
-import { refuse } from '../api/validation.js'
 import { FoundWriter } from '../rpc/wire/found-values.js'
 import { RPC } from '../observability/tracing.js'
 import { WAITS } from '../rpc/messages/read.js'
 import { Answers, locate } from './answers.js'
-import { beginningsOf } from './beginnings.js'
+import { beginningsOf } from '../observability/usage/key-prefixes.js'
 import { Encoder } from './encoder.js'
 import { MAX_WAITS, running, asking, follow, waitFor, waitsOf } from './circles.js'
 import { Claims, UNCLAIMED } from './claims.js'
@@ -39,7 +38,7 @@ import { FormerOwners } from './former-owners.js'
 import { LocalLoader } from './local-loader.js'
 import { joinable, NOTHING, OwnLoads } from './own-loads.js'
 import { RemoteReads } from './remote-reads.js'
-import { shownKey, Usage } from './usage.js'
+import { shownKey, Usage } from '../observability/usage/usage.js'
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
 import type { Abortable } from '../util/abort-signal.js'
@@ -84,21 +83,6 @@ export interface CacheGroupInit<V> {
    * Called when the group begins to answer with old values because loading fails, and with undefined when that is over.
    */
   onOld?: ((old: OldAnswers | undefined) => void) | undefined
-}
-
-/**
- * A key is any well-formed string of up to 65,535 bytes of UTF-8, the empty one included.
- * Lone surrogates are refused: UTF-8 would fold them all into one character, and two keys into one.
- */
-export function checkKey (key: unknown): asserts key is string {
-  // UTF-8 needs at most three bytes for a UTF-16 unit, so short keys need not be measured
-  if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key)
-}
-
-function checkUnusualKey (key: unknown): void {
-  if (typeof key !== 'string') refuse('key', 'a string', key)
-  if (Buffer.byteLength(key) > MAX_KEY_BYTES) refuse('key', `at most ${MAX_KEY_BYTES} bytes of UTF-8`, key)
-  if (!key.isWellFormed()) refuse('key', 'a well-formed string (no lone surrogates)', key)
 }
 
 type Hits = Pick<GroupStats, 'mainHits' | 'staleHits' | 'hotHits' | 'joined'>
@@ -227,7 +211,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
         peers.stored(key)
       },
       onDropped: (key, freshUntil) => {
-        this.#loader.times.dropped.dropped(key, freshUntil, this.#cache.items)
+        this.#loader.times.evicted.add(key, freshUntil, this.#cache.items)
       }
     })
     this.#usage = usage
@@ -404,7 +388,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
       flight.isCounted = counts === this.#counts
       // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
       if (now < this.#peers.fence.leasedFrom) rightAfter(() => { this.#gets.detach(key) })
-      if (this.#usage.waits.countAndSample(now)) flight.timedFrom = now
+      flight.timedFrom = now
     } else counts.joined++
     if (wait !== undefined && by !== undefined) {
       wait.flight = flight
@@ -755,7 +739,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
       loadMs: times.total,
       loadsEnded: times.ended,
       maxBytes: this.#cache.capacity,
-      loadedAgain: times.dropped.loadedAgain,
+      loadedAgain: times.evicted.loadedAgain,
       failedAgo: times.failedAgo(now),
       failedGets: this.#gets.disappointed,
       unreached: this.#reads.unanswered,

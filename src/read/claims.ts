@@ -133,7 +133,7 @@ export class Claims<V> {
     if (wasOwner && !peers.isOwner(key)) return 0
     const flight = flights.start(key, () => undefined)
     flight.isClaimed = true
-    this.#init.loader.times.dropped.loaded(key, clock.now())
+    this.#init.loader.times.evicted.loaded(key, clock.now())
     flight.goOn(() => {})
     // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier
     // claim for that of a later claim

@@ -5,6 +5,7 @@ import { AbortError, TimeoutError } from '@libp2p/interface'
 import { KeyColumn, KeyIndex } from '../store/slots.js'
 import { abortReason, onAbortOf, Cancellation } from '../util/abort-signal.js'
 import { addTo } from '../util/limits.js'
+import type { Waits } from '../observability/usage/waits.js'
 import type { Clock } from '../util/clock.js'
 import type { SignalOptions } from '../api/types/group.js'
 import type { Abortable } from '../util/abort-signal.js'
@@ -111,7 +112,7 @@ export class Flights<T> implements Waiters {
     this.#flying.leave(place)
     if (this.#joinable.has(place)) this.#joinable.delete(place)
     if (flight.hasFailed) this.disappointed += flight.waiters
-    if (flight.timedFrom !== undefined) this.#waits?.add(this.#clock.now() - flight.timedFrom)
+    if (flight.timedFrom !== undefined) this.#waits?.add(this.#clock.now() - flight.timedFrom, 1)
     if (this.#aside.size > 0) this.#leaveAside(key, flight)
   }
 
@@ -429,71 +430,5 @@ export class Places<T extends object> {
   /** A snapshot of all objects. */
   all (): T[] {
     return this.#things.filter(thing => thing !== undefined)
-  }
-}
-
-// ---- how long flights take ----
-
-/** Milliseconds that belong to the first bucket. Each bucket goes a quarter further than the one before. */
-const SHORTEST = 0.01
-const PER_DOUBLING = 3
-/** The last bucket is for half a minute and more. */
-const BUCKETS = 66
-/** Milliseconds. A get that takes longer is one that people notice. */
-export const SLOW_GET = 1_000
-const FIRST_SLOW = 1 + Math.ceil(PER_DOUBLING * Math.log2(SLOW_GET / SHORTEST))
-/** Every WINDOW milliseconds the sampling rate is set anew, so that about TIMED gets are timed per window. */
-const WINDOW = 100
-const TIMED = 100
-
-/** How long callers waited for what was not in their process's memory: a histogram. */
-export class Waits {
-  readonly #counts = new Float64Array(BUCKETS)
-  #step = 1
-  #left = 0
-  #begun = 0
-  #windowEnd = 0
-
-  /** Called for each timed wait, with the number of waits that it stands for. */
-  onWait: ((ms: number, times: number) => void) | undefined
-
-  /** Counts a wait that begins. @returns whether to time it */
-  countAndSample (now: number): boolean {
-    this.#begun++
-    if (now >= this.#windowEnd) {
-      this.#step = Math.max(1, Math.round(this.#begun / TIMED))
-      this.#begun = 0
-      this.#windowEnd = now + WINDOW
-    }
-    if (--this.#left > 0) return false
-    this.#left = this.#step
-    return true
-  }
-
-  add (ms: number): void {
-    const bucket = Math.min(BUCKETS - 1, Math.max(0, Math.ceil(PER_DOUBLING * Math.log2(ms / SHORTEST))))
-    this.#counts[bucket] = this.#counts[bucket] as number + this.#step
-    this.onWait?.(ms, this.#step)
-  }
-
-  /** How many callers waited for longer than {@link SLOW_GET}. */
-  get slow (): number {
-    let slow = 0
-    for (let bucket = FIRST_SLOW; bucket < BUCKETS; bucket++) slow += this.#counts[bucket] as number
-    return slow
-  }
-
-  /** The buckets that are not empty. */
-  counts (): ReadonlyArray<readonly [bucket: number, waits: number]> {
-    const counts: Array<readonly [number, number]> = []
-    for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      if ((this.#counts[bucket] as number) > 0) counts.push([bucket, this.#counts[bucket] as number])
-    }
-    return counts
-  }
-
-  /** The upper bound of a bucket, in milliseconds. */
-  static timeOf (bucket: number): number {
-    return SHORTEST * 2 ** (bucket / PER_DOUBLING)
   }
 }

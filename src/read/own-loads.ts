@@ -297,7 +297,7 @@ export class OwnLoads<V> {
   #loadElsewhere (key: string, flight: Flight<Entry<V>>, asker: string | undefined): Promise<Loaded | undefined> {
     const { loader, clock } = this.#init
     // only this member knows that it had dropped the value for room
-    if (this.#others.areThere) loader.times.dropped.loaded(key, clock.now())
+    if (this.#others.areThere) loader.times.evicted.loaded(key, clock.now())
     return this.#others.load(key, flight, asker)
   }
 

@@ -40,12 +40,15 @@ export const setRealTimeout: (task: () => void, ms: number) => NodeJS.Timeout = 
 /** Runs a task in the next round of the event loop. */
 export const nextRound: (task: () => void) => void = setImmediate
 
-/** Resolves in the next round of the event loop, or in the clock's own `nextRound` if it has one. */
+/** Runs a task in the next round of the event loop, or in the clock's own `nextRound` if it has one. */
+export function inNextRound (clock: Clock, task: () => void): void {
+  if (clock.nextRound === undefined) nextRound(task)
+  else clock.nextRound(task)
+}
+
+/** As {@link inNextRound}, with a promise. */
 export function untilNextRound (clock: Clock): Promise<void> {
-  return new Promise(resolve => {
-    if (clock.nextRound === undefined) nextRound(resolve)
-    else clock.nextRound(resolve)
-  })
+  return new Promise(resolve => { inNextRound(clock, resolve) })
 }
 
 /** Runs a task when the present one has ended, before anything else. */

@@ -20,7 +20,7 @@ const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', '
  * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
  * and `failedGets` counts callers who got an error. `unreached` counts requests to other members that were not
  * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see
- * read/outage.ts. The others are those of GroupStats.
+ * observability/usage/outage.ts. The others are those of GroupStats.
  */
 const OF_GROUP = [
   'gets',
@@ -59,7 +59,7 @@ export type RecentCounts = Numbers<typeof RECENT>
 interface NamedKey { readonly group: string, readonly key: string }
 type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
 
-/** Counts of waits, by histogram bucket; see read/usage.ts. */
+/** Counts of waits, by histogram bucket; see observability/usage/usage.ts. */
 export type WaitCounts = ReadonlyArray<readonly [bucket: number, count: number]>
 
 export interface GroupFigures extends Numbers<typeof OF_GROUP> {

@@ -10,7 +10,7 @@ const LEAST_SPAN = 5_000
 const STEADY = 1_000
 /** A load is overdue when it has taken this many times as long as a typical load. */
 const PATIENCE = 3
-/** Milliseconds for which no load is overdue, however quick most are. */
+/** Milliseconds for which no load is overdue, however fast most are. */
 const LEAST_PATIENCE = 100
 /** The weight of the latest load in the typical load time. */
 const NEWS = 0.1

@@ -1,11 +1,7 @@
-// Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, how long they
-// wait, and how the loads went. Only a sample of the gets is measured, and stands for the rest. See
-// observability/figures.ts.
+// Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, and how long
+// they wait. Only a sample of the keys is counted, and stands for the rest. See observability/figures.ts.
 
-import { SLOW_GET, Waits } from './flights.js'
-import { DroppedValues } from './dropped-values.js'
-import { Outage } from './outage.js'
-import type { LoadOutcome } from '../observability/tracing.js'
+import { Waits } from './waits.js'
 
 /** The countdown's start while nobody watches: so large that hardly any get calls `look`. */
 const RESTING = 1_000_000_000
@@ -28,7 +24,7 @@ export class Usage {
     if (this.#step === 0) this.left = 0
     this.#step = Math.max(1, Math.round(this.#gets / LOOKED_AT))
     this.#looks = this.#gets = 0
-    this.keys.age(SECOND_LATER)
+    this.keys.age(FADE_PER_SECOND)
   }
 
   rest (): void {
@@ -54,12 +50,12 @@ export class Usage {
   /** Converts a key's fading count to gets per second. @param seconds - the time since the counting began */
   static rateOf (count: number, seconds: number): number {
     const whole = Math.floor(seconds)
-    return count / (SECOND_LATER * (1 - SECOND_LATER ** whole) / (1 - SECOND_LATER) + seconds - whole)
+    return count / (FADE_PER_SECOND * (1 - FADE_PER_SECOND ** whole) / (1 - FADE_PER_SECOND) + seconds - whole)
   }
 }
 
 /** Each second, the counts fade by this factor. */
-const SECOND_LATER = 0.9
+const FADE_PER_SECOND = 0.9
 
 /** A key that is asked for often. */
 export interface HotKey {
@@ -126,70 +122,5 @@ export class HotKeys {
     if (least === undefined) return
     this.#counts.delete(least[0])
     this.#counts.set(id, { group, key, gets: least[1].gets + gets })
-  }
-}
-
-/** Milliseconds for which a slow load, and a failure, is remembered. */
-const REMEMBERED_FOR = 10 * 60_000
-const MAX_SLOW = 3
-/** Characters of a failure that are kept. */
-const MAX_REASON = 200
-
-export interface SlowLoad { readonly key: string, readonly ms: number }
-
-/** How the loads of a group went. */
-export class LoadTimes {
-  readonly outage: Outage
-  readonly dropped = new DroppedValues()
-  /** The total milliseconds of all loads that have ended, and their number. */
-  total = 0
-  ended = 0
-  #failure: { readonly reason: string, readonly at: number } | undefined
-  /** The slowest loads, the slowest first. */
-  #slow: Array<SlowLoad & { readonly at: number }> = []
-
-  /** @param gets - how often this member was asked for values */
-  constructor (gets: () => number) {
-    this.outage = new Outage(gets)
-  }
-
-  begun (keys: readonly string[], now: number): void {
-    for (const key of keys) this.dropped.loaded(key, now)
-    this.outage.begun(now)
-  }
-
-  /** @param isNew - this member has no earlier value for the key */
-  add (key: string, ms: number, now: number, outcome: LoadOutcome = 'ok', isNew = false): void {
-    this.total += ms
-    this.ended++
-    if (outcome === 'ok') this.outage.succeeded(ms, now, isNew)
-    else if (outcome === 'error' && isNew) this.outage.failedNew(key, now)
-    else if (outcome !== 'left' || ms >= SLOW_GET) this.outage.failed(key, outcome !== 'left')
-    else this.outage.left(now)
-    const least = this.#slow[MAX_SLOW - 1]
-    if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
-    const others = this.#slow.filter(slow => slow.key !== key && now - slow.at < REMEMBERED_FOR)
-    const before = this.#slow.find(slow => slow.key === key)
-    const slow =
-      before !== undefined && before.ms > ms && now - before.at < REMEMBERED_FOR ? before : { key, ms, at: now }
-    this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
-  }
-
-  failed (reason: string, now: number): void {
-    this.#failure = { reason: reason.slice(0, MAX_REASON).toWellFormed(), at: now }
-  }
-
-  slowest (now: number): Array<SlowLoad & { readonly at: number }> {
-    return this.#slow.filter(({ at }) => now - at < REMEMBERED_FOR)
-  }
-
-  /** The reason of the latest failed load; '' if no load failed lately. */
-  lastFailure (now: number): string {
-    return this.#failure === undefined || now - this.#failure.at >= REMEMBERED_FOR ? '' : this.#failure.reason
-  }
-
-  /** Milliseconds since the latest failed load, at least 1; 0 = no load failed lately. */
-  failedAgo (now: number): number {
-    return this.lastFailure(now) === '' ? 0 : Math.max(1, now - (this.#failure?.at ?? now))
   }
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
-import { Waits } from '../../../src/read/flights.js'
-import { LoadTimes, Usage } from '../../../src/read/usage.js'
+import { Waits } from '../../../src/observability/usage/waits.js'
+import { LoadTimes } from '../../../src/observability/usage/load-times.js'
+import { Usage } from '../../../src/observability/usage/usage.js'
 
 describe('what a node notices of gets', () => {
   it('are the keys that are asked for most, at their rates, by looking at few of the gets', () => {
@@ -24,18 +25,14 @@ describe('what a node notices of gets', () => {
     for (let i = 0; i < gets; i++) if (--usage.left < 0) throw new Error('it looks although nobody wants to know')
   })
 
-  it('is how long callers wait, by timing a few where there are many', () => {
+  it('is how long callers wait: each key of a call counts in the histogram, and the call once in the metrics', () => {
     const waits = new Waits()
-    let timed = 0
-    for (let i = 0; i < 100_000; i++) {
-      if (!waits.countAndSample(i / 100)) continue
-      timed++
-      waits.add(i % 2 === 0 ? 1 : 100)
-    }
-    expect(timed).to.be.lessThan(12_000)
-    const counts = waits.counts()
-    expect(counts.map(([bucket]) => Math.round(Math.log10(Waits.timeOf(bucket))))).to.deep.equal([0, 2])
-    expect(counts.reduce((sum, [, count]) => sum + count, 0)).to.be.closeTo(100_000, 2_000)
+    const calls: number[] = []
+    waits.onWait = ms => { calls.push(ms) }
+    waits.add(1, 48)
+    waits.add(10_000, 2)
+    const counts = waits.counts().map(([bucket, keys]) => [Math.round(Math.log10(Waits.timeOf(bucket))), keys])
+    expect([counts, waits.slow, calls]).to.deep.equal([[[0, 48], [4, 2]], 2, [1, 10_000]])
   })
 
   it('are the slowest loads of ten minutes, each key once, and why the last one failed', () => {

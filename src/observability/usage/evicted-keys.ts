@@ -1,17 +1,17 @@
 // Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values
-// that it has just dropped for room.
+// that it has just evicted.
 
-/** Slots for hashes of keys: 64 KiB, and only in a group that drops values. */
+/** Slots for hashes of keys: 64 KiB, and only in a group that evicts values. */
 const SLOTS = 8_192
 /**
  * A value that is reloaded only after the group's contents have turned over this many times does not count: keeping it
  * would need far more memory.
  */
-const FILLED_ANEW = 4
+const MAX_TURNOVER = 4
 const SECOND = 1_000
 
-export class DroppedValues {
-  /** Counts loads of values that had been dropped for room. A large group estimates this from a sample of its keys. */
+export class EvictedKeys {
+  /** Counts loads of values that had been evicted. A large group estimates this from a sample of its keys. */
   loadedAgain = 0
   #slots: Int32Array | undefined
   /** Until when each value would have been fresh, in seconds. */
@@ -19,9 +19,13 @@ export class DroppedValues {
   /** One key in this many is sampled. Always a power of two. */
   #step = 1
 
+  get isUsed (): boolean {
+    return this.#slots !== undefined
+  }
+
   /** @param items - how many values the group has @param freshUntil - a time by Clock.now() */
-  dropped (key: string, freshUntil: number, items: number): void {
-    while (this.#step * SLOTS < FILLED_ANEW * items) this.#step *= 2
+  add (key: string, freshUntil: number, items: number): void {
+    while (this.#step * SLOTS < MAX_TURNOVER * items) this.#step *= 2
     const hash = hashOf(key)
     if (!this.#isSampled(hash)) return
     if (this.#slots === undefined) {
@@ -32,7 +36,7 @@ export class DroppedValues {
     this.#until[hash & (SLOTS - 1)] = freshUntil / SECOND
   }
 
-  /** Counts the load if the value was dropped for room, unless it would have expired by now anyway. */
+  /** Counts the load if the value was evicted, unless it would have expired by now anyway. */
   loaded (key: string, now: number): void {
     if (this.#slots === undefined) return
     const hash = hashOf(key)
