@@ -15,7 +15,7 @@ import type { Groups } from '../cluster/store-groups.js'
 import type { Monitor } from '../observability/monitor.js'
 import type { GroupSettings } from '../read/settings.js'
 import type { NodeMemory } from '../store/node-memory.js'
-import type { KeptValues } from '../transfer/folder/kept-values.js'
+import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Settings } from './settings.js'
 import type { Group, GroupOptions } from './types/group.js'
 import type { Logger } from '@libp2p/interface'
@@ -30,7 +30,7 @@ interface NodeParts {
   memory: NodeMemory
   cluster: Cluster
   monitor: Monitor
-  folder: KeptValues | undefined
+  folder: SavedValues | undefined
   log: Logger
 }
 

@@ -37,7 +37,7 @@ import { booleanOption, numberOption, objectOption, optionsObject, signalOption,
 import type { WideRemoval } from '../invalidation/removal-memory.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
-import type { KeptValues } from '../transfer/folder/kept-values.js'
+import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Timer } from '../util/clock.js'
 import type { Settings } from './settings.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
@@ -73,7 +73,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #monitor: Monitor
   readonly #cluster: Cluster
   /** Values that outlive this process, if the option `folder` is set. */
-  readonly #folder: KeptValues | undefined
+  readonly #folder: SavedValues | undefined
   readonly #registry: GroupRegistry
   readonly #readiness: Readiness
   readonly #sources: Sources
@@ -181,7 +181,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     })
   }
 
-  #openFolder (folder: string, application: string | undefined): KeptValues {
+  #openFolder (folder: string, application: string | undefined): SavedValues {
     // caches that stay apart in the network get separate subfolders
     const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
     return valuesOfMember({

@@ -34,14 +34,14 @@ export function diskStorage (folder: string): Storage {
       const path = join(folder, name)
       await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
-      // a full disk may have room for the name alone, and that is mark enough
+      // a full disk may have room for the name alone, and that is enough for a marker
       await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch((err: unknown) => {
         if (!isFull(err)) throw err
       })
     },
-    async isOrphaned (mark) {
-      // the read may fail: the mark's process may have just stopped in order, or belong to another user
-      const text = await readFile(join(folder, mark), 'utf8').catch(() => '')
+    async isOrphaned (marker) {
+      // the read may fail: the marker's process may have just stopped gracefully, or belong to another user
+      const text = await readFile(join(folder, marker), 'utf8').catch(() => '')
       const [, pid, space] = /^process ([1-9]\d{0,8}) of (.+)\n$/.exec(text) ?? []
       return space === await pidSpace() && !isRunning(Number(pid))
     },

@@ -3,7 +3,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { diskStorage } from './disk.js'
-import { isLeft } from './kept-values.js'
+import { isLeft } from './saved-values.js'
 
 /** Matches the subfolder that each cluster has in the folder. */
 const OF_CLUSTER = /^[0-9a-f]{16}$/
@@ -11,8 +11,8 @@ const OF_CLUSTER = /^[0-9a-f]{16}$/
 const OF_SYSTEM = /^(?:\.|lost\+found$)/
 
 /**
- * Deletes what stopped processes have left. The marks of running processes stay: without them, others would trust older
- * values.
+ * Deletes what stopped processes have left. The markers of running processes stay: without them, others would trust
+ * older values.
  * @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster
  */
 export async function forgetLeft (folder: string): Promise<number | undefined> {

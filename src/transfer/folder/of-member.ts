@@ -1,14 +1,14 @@
 // Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
 // heard of, and the keys that it owns.
 
-import { KeptValues } from './kept-values.js'
+import { SavedValues } from './saved-values.js'
 import type { SentValue } from '../../store/group-memory.js'
 import type { RingCore } from '../../cluster/ring-core.js'
-import type { KeptValuesInit } from './kept-values.js'
+import type { SavedValuesInit } from './saved-values.js'
 import type { CacheGroup } from '../../read/cache-group.js'
 
 export interface ValuesOfMemberInit extends Pick<
-  KeptValuesInit,
+  SavedValuesInit,
   'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'
 > {
   core: RingCore
@@ -19,15 +19,15 @@ export interface ValuesOfMemberInit extends Pick<
   awaitsCodec: (group: string) => boolean
 }
 
-export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...init }: ValuesOfMemberInit): KeptValues {
+export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...init }: ValuesOfMemberInit): SavedValues {
   const { view, network, coherence } = core
-  return new KeptValues({
+  return new SavedValues({
     ...init,
     groups,
     others: () => view.others(),
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
-    // a member that has ended meanwhile has told nothing: the next look reads what it left in the folder
+    // a member that has ended meanwhile has reported nothing: the next check reads what it left in the folder
     hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),

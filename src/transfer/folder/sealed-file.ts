@@ -3,10 +3,10 @@
 // secret a file that was damaged or cut off is noticed all the same.
 //
 //   groupcache values, format 1, secret <public id, or "none">, <salt>\n
-//   parts: 4 bytes, big-endian: length of what follows; highest bit: it is the last part. Then AES-256-GCM of it, with
-//   its tag of 16 bytes. Key: HKDF-SHA-256 of the stretched secret, the salt and "groupcache folder 1". Nonce: the
-//   number of the part. Also sealed: whether it is the last. in the parts together: records, each with its length in 4
-//   bytes, as MessagePack
+//   each part: its length in 4 bytes, big-endian, with the highest bit set in the last part; then its content in
+//     AES-256-GCM, with a tag of 16 bytes. The key is HKDF-SHA-256 of the stretched secret, the salt and "groupcache
+//     folder 1". The nonce is the number of the part. Whether the part is the last is authenticated too.
+//   the parts together: records in MessagePack, each preceded by its length in 4 bytes
 
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'

@@ -12,7 +12,7 @@ import { valuesOfMember } from '../../../src/transfer/folder/of-member.js'
 import { peerIdOf } from './sim-transport.js'
 import type { GroupOptions } from '../../../src/api/types/group.js'
 import type { HandOverProgress, Timing } from '../../../src/api/types/groupcache.js'
-import type { KeptValues } from '../../../src/transfer/folder/kept-values.js'
+import type { SavedValues } from '../../../src/transfer/folder/saved-values.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { SimMachine } from './sim-machine.js'
 import type { SimNode } from './sim-node.js'
@@ -37,7 +37,7 @@ export interface MemberInit {
 export interface Member {
   readonly core: RingCore
   readonly membership: Membership
-  readonly folder: KeptValues | undefined
+  readonly folder: SavedValues | undefined
   addGroup: <V>(name: string, options: GroupOptions<V>) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
 }
 
@@ -86,7 +86,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
       if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))
     }
   })
-  const folder: KeptValues | undefined = machine && valuesOfMember({
+  const folder: SavedValues | undefined = machine && valuesOfMember({
     self: self.id,
     core,
     groups,

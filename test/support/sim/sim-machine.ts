@@ -2,7 +2,7 @@
 
 import { pause } from '../../../src/util/clock.js'
 import { MemoryStorage } from '../memory-storage.js'
-import type { Moment } from '../../../src/transfer/folder/lives.js'
+import type { Moment } from '../../../src/transfer/folder/runs.js'
 import type { Storage } from '../../../src/transfer/folder/sealed-file.js'
 import type { SimClock } from './sim-clock.js'
 

@@ -8,7 +8,7 @@ import { SimTransport } from './sim-transport.js'
 import type { Group, GroupOptions } from '../../../src/api/types/group.js'
 import type { Timing } from '../../../src/api/types/groupcache.js'
 import type { GroupHandle } from '../../../src/api/group-handle.js'
-import type { KeptValues } from '../../../src/transfer/folder/kept-values.js'
+import type { SavedValues } from '../../../src/transfer/folder/saved-values.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { Membership } from '../../../src/cluster/membership/membership.js'
 import type { RingCore } from '../../../src/cluster/ring-core.js'
@@ -91,7 +91,7 @@ export class SimNode implements Host {
   /** By key, or '' for all of them. */
   readonly #forgotAt = new Map<string, number>()
   readonly #trace: Trace
-  readonly #kept: KeptValues | undefined
+  readonly #kept: SavedValues | undefined
   readonly #crashed = Promise.withResolvers<void>()
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []

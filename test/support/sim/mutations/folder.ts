@@ -1,8 +1,8 @@
 // Mutations of the safeguards for the folder on disk.
 
 import { TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
-import { KeptValues, isLeft } from '../../../../src/transfer/folder/kept-values.js'
-import { Judge, Removed } from '../../../../src/transfer/folder/lives.js'
+import { SavedValues, isLeft } from '../../../../src/transfer/folder/saved-values.js'
+import { Judge, Removed } from '../../../../src/transfer/folder/runs.js'
 import { SealedWriter } from '../../../../src/transfer/folder/sealed-file.js'
 import { SimMachine } from '../sim-machine.js'
 import { MemoryStorage } from '../../memory-storage.js'
@@ -41,7 +41,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a folder keeps values though another member does not share it',
     scenario: folder.removerHasNoFolder,
-    apply: () => all(patch(KeptValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false))
+    apply: () => all(patch(SavedValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false))
   },
   {
     name: 'a ttl stands still while no process runs',

@@ -3,12 +3,12 @@
 
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { putLast } from '../../util/limits.js'
-import { nameOfLife } from './lives.js'
+import { nameOfRun } from './runs.js'
 import type { Clock } from '../../util/clock.js'
-import type { Life } from './lives.js'
+import type { Run } from './runs.js'
 import type { Storage } from './sealed-file.js'
 
-export interface CompanyInit {
+export interface PeersSeenInit {
   storage: Pick<Storage, 'append' | 'remove'>
   /** Asks the host of a process whether the process is dead. Never rejects. */
   isDead: (id: string) => Promise<boolean>
@@ -22,17 +22,17 @@ export interface CompanyInit {
  */
 const STRANGERS = 'strangers'
 
-export class Company {
-  readonly #init: CompanyInit
-  /** Members that were lost, and may still live: nobody here knows what they have removed since. */
+export class PeersSeen {
+  readonly #init: PeersSeenInit
+  /** Members that were lost, and may still be running: nobody here knows what they have removed since. */
   readonly #apart = new Set<string>()
   /** All members that were lost, and when; at most MAX_MEMBERS. */
   readonly #lost = new Map<string, number>()
-  /** The lives of members that this process has met, by {@link nameOfLife}; at most MAX_MEMBERS. */
+  /** The runs of members that this process has met, by {@link nameOfRun}; at most MAX_MEMBERS. */
   readonly #met = new Map<string, true>()
   /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
   #stranger: string | undefined
-  /** An earlier process has met a stranger, and this one has not lived long enough to know that there is none now. */
+  /** An earlier process has met a stranger, and this one has not run long enough to know that there is none now. */
   fearsStrangers = false
   /**
    * Members that have had weight 0 since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
@@ -40,11 +40,11 @@ export class Company {
    */
   readonly clients = new Map<string, true>()
 
-  constructor (init: CompanyInit) {
+  constructor (init: PeersSeenInit) {
     this.#init = init
   }
 
-  /** This process begins a life. @param names - everything in the folder */
+  /** This process begins a run. @param names - everything in the folder */
   begin (names: readonly string[]): void {
     this.#stranger = undefined
     this.#met.clear()
@@ -72,8 +72,8 @@ export class Company {
   }
 
   /**
-   * Notes that a member was given up. Asks its host at once: a member that lives on apart, and dies later, may have
-   * removed something.
+   * Notes that a member was declared dead. Asks its host at once: a member that keeps running apart, and dies later,
+   * may have removed something.
    */
   async lose (id: string): Promise<void> {
     if (!this.clients.has(id)) this.#apart.add(id)
@@ -82,27 +82,27 @@ export class Company {
   }
 
   /**
-   * Notes that a member has joined. A member that shares the folder has left a mark before that.
-   * @param lives - all lives in the folder now
+   * Notes that a member has joined. A member that shares the folder has left a marker before that.
+   * @param runs - all runs in the folder now
    * @returns whether it is the first member that does not share the folder
    */
-  async meet (id: string, lives: Promise<readonly Life[]>): Promise<boolean> {
+  async meet (id: string, runs: Promise<readonly Run[]>): Promise<boolean> {
     const isClient = this.clients.has(id)
-    let life: Life | undefined
+    let run: Run | undefined
     let isFirst: boolean
     try {
-      life = (await lives).filter(life => life.id === id).sort((a, b) => a.began - b.began).at(-1)
+      run = (await runs).filter(run => run.id === id).sort((a, b) => a.began - b.began).at(-1)
     } finally {
       isFirst = this.#stranger === undefined
-      if (life === undefined && !isClient) this.#stranger = id
+      if (run === undefined && !isClient) this.#stranger = id
     }
-    if (life !== undefined) putLast(this.#met, nameOfLife(life), true, MAX_MEMBERS)
+    if (run !== undefined) putLast(this.#met, nameOfRun(run), true, MAX_MEMBERS)
     else if (!isClient) await this.#init.storage.append(STRANGERS, new Uint8Array())
     return isFirst && this.#stranger === id
   }
 
   /**
-   * Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has lived long
+   * Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has run long
    * enough to have met any.
    */
   async settle (): Promise<void> {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { pause } from '../../../../src/util/clock.js'
 import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../../src/util/constants.js'
-import { KeptValues } from '../../../../src/transfer/folder/kept-values.js'
+import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { MemoryStorage } from '../../../support/memory-storage.js'
 import { patch } from '../../../support/patch.js'
@@ -39,7 +39,7 @@ class Machine {
 
 class Process {
   readonly values: Map<string, string>
-  readonly kept: KeptValues
+  readonly kept: SavedValues
   readonly self: string
   heldSince: number | undefined
   readonly #machine: Machine
@@ -50,7 +50,7 @@ class Process {
     this.values = new Map(Object.entries(values))
     const { clock, storage, alive, warnings, tells } = machine
     const now = (): number => clock.now()
-    this.kept = new KeptValues({
+    this.kept = new SavedValues({
       self,
       storage,
       keys: [],
@@ -205,7 +205,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal(['keeps no values: ENOSPC: no space left on device'])
   })
 
-  it('do not come back when a process that lived on removed them', async () => {
+  it('do not come back when a process that ran longer removed them', async () => {
     const [first, second] = [machine.start({ a: 'old', b: '2' }), machine.start({}, { removals: [removal('a')] })]
     await Promise.all([first.run(), second.run()])
     await first.stop()
@@ -323,7 +323,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('are not kept by a process that has lost another one which may live', async () => {
+  it('are not kept by a process that has lost another one which may be running', async () => {
     const process = await machine.start({ a: '1' }).run()
     process.kept.onMember('silent', 'fail')
     await process.stop()
@@ -410,7 +410,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('nor when a process that lived on has met a member that does not share the folder', async () => {
+  it('nor when a process that ran longer has met a member that does not share the folder', async () => {
     const [process, later] = [await machine.start({ a: '1' }).run(), await machine.start().run()]
     process.kept.onMember(later.self, 'join')
     await machine.clock.advance(1)
@@ -429,7 +429,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal([])
   })
 
-  it('wait for all that a living process has removed beside one that never met it', async () => {
+  it('wait for all that a running process has removed next to one that never met it', async () => {
     const [process, met, unmet] = [await machine.start({ a: '1' }).run(), await machine.start().run(), await machine.start().run()]
     process.kept.onMember(met.self, 'join')
     await machine.clock.advance(HOUR)

@@ -1,26 +1,26 @@
-// Values that outlive a stop of everything. A process that stops writes its values to a folder, and later processes
-// take up those of their own keys. They treat it as a former owner that cannot be asked again: lives.ts decides whether
-// a removal may have happened since that nobody remembers.
+// Saves values across a restart of all processes. A process that stops writes its values to a folder, and later
+// processes restore those of their own keys. They treat it as a previous owner that cannot be asked again: runs.ts
+// decides whether a removal may have happened since that nobody remembers.
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within } from '../../util/clock.js'
 import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
 import { messageOf } from '../../api/errors.js'
 import { putLast } from '../../util/limits.js'
-import { Company } from './company.js'
+import { PeersSeen } from './peers-seen.js'
 import { isFull } from './disk.js'
-import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfLife, Removed, unmetSince } from './lives.js'
+import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfRun, Removed, unmetSince } from './runs.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
 import type { SentValue } from '../../store/group-memory.js'
 import type { Clock } from '../../util/clock.js'
 import type { Member } from '../../api/types/group.js'
 import type { Ticket } from '../../rpc/wire/removal.js'
-import type { CompanyInit } from './company.js'
-import type { EndedLife, Life, Moment, Testament } from './lives.js'
+import type { PeersSeenInit } from './peers-seen.js'
+import type { EndedRun, Run, Moment, ShutdownRecord } from './runs.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 
 /** The part of a group that is needed to write its values to the folder. */
-export interface KeptGroup {
+export interface SavedGroup {
   readonly format: string
   readonly memory: {
     /**
@@ -32,12 +32,12 @@ export interface KeptGroup {
   }
 }
 
-export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
+export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   /** The peer id of this process. */
   self: string
   storage: Storage
   keys: readonly FolderKey[]
-  groups: ReadonlyMap<string, KeptGroup>
+  groups: ReadonlyMap<string, SavedGroup>
   /** Peer ids of the other members. */
   others: () => readonly string[]
   /** Whether this process has looked for other members wherever it can. */
@@ -45,18 +45,18 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
   /** Asks a member what was removed in the last `elapsed` milliseconds. @returns false = it does not know all of it */
   hear: (id: string, elapsed: number) => Promise<boolean>
   /**
-   * Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to tell
+   * Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to report
    * what they removed since.
    */
   holdSince: (elapsed: number) => void
   /** What this process has heard of removals. */
-  removals: () => Pick<Testament, 'removals' | 'removedAgo' | 'completeFor'>
+  removals: () => Pick<ShutdownRecord, 'removals' | 'removedAgo' | 'completeFor'>
   /** Whether a key is this process's own. */
   isOwn: (key: string, group: string) => boolean
-  /** Resolves when all members have told this process what it missed. @returns false = some have not */
+  /** Resolves when all members have reported the removals that this process missed. @returns false = some have not */
   mayTake: () => Promise<boolean>
   /**
-   * Stores values of a group, as from a former owner; to be called right after {@link mayTake}. The values have
+   * Stores values of a group, as from a previous owner; to be called right after {@link mayTake}. The values have
    * outlived the removals in `heard`; this process has heard of all others `since` it began.
    * @returns false = the group can read none of them
    */
@@ -73,50 +73,50 @@ export interface KeptValuesInit extends Pick<CompanyInit, 'isDead'> {
 }
 
 /** The ended processes whose values may be served again, and the removals that exclude some of those values. */
-interface Inheritance {
-  readonly lives: readonly EndedLife[]
+interface Restorable {
+  readonly runs: readonly EndedRun[]
   readonly removed: Removed
 }
 
-const NOTHING: Inheritance = { lives: [], removed: new Removed([]) }
+const NOTHING: Restorable = { runs: [], removed: new Removed([]) }
 /** Milliseconds between two checks whether other processes have come. */
 const LOOK = 200
 const ABOUT = 'about'
 /** After the disk has filled up, the next attempt writes this share of the bytes. */
 const RETRY_SHARE = 3 / 4
 
-export class KeptValues {
-  readonly #init: KeptValuesInit
+export class SavedValues {
+  readonly #init: SavedValuesInit
   #began = 0
   /** When this process began: by {@link Clock.now}, and by clocks that later processes can read. */
   #since = { now: 0, moment: { time: 0, uptime: 0 } }
   /** Undefined = the folder cannot be used. */
-  #estate: Promise<Inheritance> | undefined
+  #restorable: Promise<Restorable> | undefined
   readonly #reading = new Set<Promise<void>>()
-  readonly #company: Company
+  readonly #peers: PeersSeen
   #isOver = false
   /** This process warns only of the first file that it cannot read: mostly all have the same fault. */
   #hasFailedToRead = false
 
-  constructor (init: KeptValuesInit) {
+  constructor (init: SavedValuesInit) {
     this.#init = init
-    this.#company = new Company(init)
+    this.#peers = new PeersSeen(init)
   }
 
-  /** Leaves a mark that this process lives. To be called before it answers anybody. Never rejects. */
+  /** Writes the marker of this run. To be called before it answers anybody. Never rejects. */
   async begin (): Promise<void> {
     this.#isOver = this.#hasFailedToRead = false
-    this.#estate = undefined
+    this.#restorable = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
     await this.#orWarn('keeps no values', async () => {
       const names = await this.#init.storage.list()
-      const before = livesIn(names)
-      this.#company.begin(names)
+      const before = runsIn(names)
+      this.#peers.begin(names)
       this.#began = nextNumber(before)
       await this.#mark()
       const isCleared = await this.#clearAfterKills(before)
-      this.#estate =
-        isCleared || this.#company.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
+      this.#restorable =
+        isCleared || this.#peers.fearsStrangers || !before.some(isEnded) ? Promise.resolve(NOTHING) : this.#judge()
       void this.#clear()
       // restore the groups that were created before this call
       for (const group of this.#init.groups.keys()) this.restore(group)
@@ -124,16 +124,17 @@ export class KeptValues {
   }
 
   /**
-   * If the mark cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2.
+   * If the marker cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2.
    * this process removes a value, and ends without a trace; 3. the next one finds the old value.
    */
   async #mark (): Promise<void> {
     try {
-      await this.#init.storage.mark(aliveName(this.#life))
+      await this.#init.storage.mark(aliveName(this.#run))
     } catch (err) {
       await this.#removeOlder().catch((cause: unknown) => {
         throw new Error(
-          `${messageOf(err)}. Empty the folder before a process can use it again: it has values that this one may remove`,
+          `${messageOf(err)}. Empty the folder before a process can use it again: ` +
+            'it has values that this one may remove',
           { cause }
         )
       })
@@ -143,71 +144,72 @@ export class KeptValues {
 
   /**
    * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise
-   * their marks would keep all later processes from taking values up, until one has lived for {@link FOLDER_WINDOW}.
+   * their markers would keep all later processes from restoring values, until one has run for {@link FOLDER_WINDOW}.
    *
    * @returns whether the folder was in that state
    */
-  async #clearAfterKills (lives: readonly Life[]): Promise<boolean> {
-    const unended = lives.filter(life => !isEnded(life))
-    const areOrphaned = await Promise.all(unended.map(life => this.#init.storage.isOrphaned(aliveName(life))))
+  async #clearAfterKills (runs: readonly Run[]): Promise<boolean> {
+    const unended = runs.filter(run => !isEnded(run))
+    const areOrphaned = await Promise.all(unended.map(run => this.#init.storage.isOrphaned(aliveName(run))))
     if (unended.length === 0 || areOrphaned.includes(false)) return false
     await this.#orWarn('cannot clear its folder', () => this.#removeKilled(unended))
     return true
   }
 
-  async #removeKilled (lives: readonly Life[]): Promise<void> {
+  async #removeKilled (runs: readonly Run[]): Promise<void> {
     const { storage } = this.#init
-    // the values go first: without the mark of a killed process, older values would seem sound
+    // the values go first: without the marker of a killed process, older values would seem valid
     await this.#removeOlder()
-    for (const life of lives) {
+    for (const run of runs) {
       // the process may have been killed while it wrote
-      await storage.remove(partName(life))
-      await storage.remove(aliveName(life))
+      await storage.remove(partName(run))
+      await storage.remove(aliveName(run))
     }
   }
 
-  /** A member has come, has left, or was given up. */
+  /** A member has come, has left, or was declared dead. */
   onMember (id: string, kind: 'join' | 'leave' | 'fail', weight?: number): void {
-    if (kind === 'join' && weight === 0) putLast(this.#company.clients, id, true, MAX_MEMBERS)
-    else if (kind === 'join') this.#company.clients.delete(id)
-    if (kind === 'fail') void this.#company.lose(id)
-    else this.#company.heardFrom(id)
-    if (kind === 'join' && this.#estate !== undefined) {
+    if (kind === 'join' && weight === 0) putLast(this.#peers.clients, id, true, MAX_MEMBERS)
+    else if (kind === 'join') this.#peers.clients.delete(id)
+    if (kind === 'fail') void this.#peers.lose(id)
+    else this.#peers.heardFrom(id)
+    if (kind === 'join' && this.#restorable !== undefined) {
       void this.#orWarn('cannot see who shares its folder', () => this.#meet(id))
     }
   }
 
-  /** The ring has changed. A member that joined with weight 0 may only have waited for its place. */
+  /** The ring has changed. A member that joined with weight 0 may only have waited to replace another. */
   onRing (members: readonly Member[]): void {
     for (const { peerId, weight } of members) {
-      if (weight > 0 && this.#company.clients.has(String(peerId))) this.onMember(String(peerId), 'join')
+      if (weight > 0 && this.#peers.clients.has(String(peerId))) this.onMember(String(peerId), 'join')
     }
   }
 
   async #meet (id: string): Promise<void> {
-    if (await this.#company.meet(id, this.#lives())) {
+    if (await this.#peers.meet(id, this.#runs())) {
       this.#init.warn(
-        `keeps no values: member ${id} does not share the folder, and may remove values unnoticed. Give every member the same folder, also those of weight 0`
+        `keeps no values: member ${id} does not share the folder, and may remove values unnoticed. ` +
+          'Give every member the same folder, also those of weight 0'
       )
     }
   }
 
-  /** Takes up a group's values from the folder, hot ones first. Never rejects. */
+  /** Restores a group's values from the folder, hot ones first. Never rejects. */
   restore (group: string): void {
     const reading: Promise<void> = this.#restore(group).finally(() => { this.#reading.delete(reading) })
     this.#reading.add(reading)
   }
 
-  /** Resolves when all values that were found are taken up, or after `patience` milliseconds. */
+  /** Resolves when all values that were found are restored, or after `patience` milliseconds. */
   async restored (patience: number): Promise<void> {
     await within(this.#init.clock, patience, Promise.all(this.#reading), () => {})
   }
 
   async #restore (group: string): Promise<void> {
-    const { lives, removed } = await this.#estate ?? NOTHING
-    for (const life of lives) {
+    const { runs, removed } = await this.#restorable ?? NOTHING
+    for (const run of runs) {
       if (this.#isOver || !this.#init.groups.has(group)) return
-      await this.#read(life, group, removed).catch((err: unknown) => {
+      await this.#read(run, group, removed).catch((err: unknown) => {
         if (!this.#hasFailedToRead) {
           this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
         }
@@ -216,17 +218,17 @@ export class KeptValues {
     }
   }
 
-  async #read (life: EndedLife, group: string, removed: Removed): Promise<void> {
+  async #read (run: EndedRun, group: string, removed: Removed): Promise<void> {
     const { storage, keys, take, isOwn, moment, clock } = this.#init
-    if (!life.groups.includes(group)) return
-    const heard = new Set(life.removals.map(({ ticket }) => ticket))
+    if (!run.groups.includes(group)) return
+    const heard = new Set(run.removals.map(({ ticket }) => ticket))
     // a ttl goes on while the file is written, while nobody runs, and while the file is read
-    const writtenAt = clock.now() - elapsedSince(life.at, moment()) - (life.writtenFor ?? 0)
+    const writtenAt = clock.now() - elapsedSince(run.at, moment()) - (run.writtenFor ?? 0)
     // where no clock tells the age of the values, this process takes only those without a ttl
-    const leastTtl = isTimeLost(life.at, moment()) ? Number.MAX_SAFE_INTEGER : 0
+    const leastTtl = isTimeLost(run.at, moment()) ? Number.MAX_SAFE_INTEGER : 0
     let format: string | undefined
     let isReadable: boolean | undefined
-    for await (const records of readSealed(storage, `${endedName(life)}/${fileOf(group)}`, keys)) {
+    for await (const records of readSealed(storage, `${endedName(run)}/${fileOf(group)}`, keys)) {
       format ??= records.shift() as string
       const mayTake = await this.#init.mayTake()
       if (this.#isOver) return
@@ -239,7 +241,7 @@ export class KeptValues {
           age: age + elapsed,
           tags
         }))
-        .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, life, heard))
+        .filter(value => value.ttl > leastTtl && isOwn(value.key, group) && !removed.has(group, value, run, heard))
       if (mayTake && values.length > 0) {
         isReadable = take(group, format, values, { heard, since: this.#since.now }) || isReadable === true
       }
@@ -251,57 +253,57 @@ export class KeptValues {
   }
 
   /**
-   * Decides which values may be taken up. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a
-   * mark: they may be about to join. Never rejects.
+   * Decides which values may be restored. Waits up to {@link FOLDER_PATIENCE} for other processes that have left a
+   * marker: they may be about to join. Never rejects.
    */
-  async #judge (): Promise<Inheritance> {
+  async #judge (): Promise<Restorable> {
     const { clock } = this.#init
     const end = clock.now() + FOLDER_PATIENCE
-    const testaments = new Map<string, EndedLife>()
+    const records = new Map<string, EndedRun>()
     /**
-     * Members that have told what was removed, and since when by {@link Clock.now}. This process hears of their later
-     * removals like any member.
+     * Members that have reported what was removed, and since when by {@link Clock.now}. This process hears of their
+     * later removals like any member.
      */
-    const told = new Map<string, number>()
-    let estate = NOTHING
+    const reported = new Map<string, number>()
+    let restorable = NOTHING
     await this.#orWarn('takes up no values', async () => {
       for (let isLate = false; !isLate && !this.#isOver; await pause(clock, LOOK)) {
         isLate = clock.now() >= end
-        const lives = await this.#otherLives()
+        const runs = await this.#otherRuns()
         try {
           // another process may still be writing
-          for (const life of lives.filter(isEnded)) {
-            if (!testaments.has(nameOfLife(life))) testaments.set(nameOfLife(life), await this.#testamentOf(life))
+          for (const run of runs.filter(isEnded)) {
+            if (!records.has(nameOfRun(run))) records.set(nameOfRun(run), await this.#shutdownRecordOf(run))
           }
         } catch (err) {
           // another process may be clearing the folder
           if (isLate || (err as NodeJS.ErrnoException).code !== 'ENOENT') throw err
           continue
         }
-        const ended = lives.flatMap(life => testaments.get(nameOfLife(life)) ?? [])
-        let sound = await this.#soundOf(lives, ended, told)
-        // 1. a process removes a value, and is killed; 2. the next one has its id, and tells what it knows; 3. its mark
-        //    shows that it is another one
-        if ((await this.#otherLives()).some(life => !lives.some(known => nameOfLife(known) === nameOfLife(life)))) {
-          sound = undefined
+        const ended = runs.flatMap(run => records.get(nameOfRun(run)) ?? [])
+        let valid = await this.#validOf(runs, ended, reported)
+        // 1. a process removes a value, and is killed; 2. the next one has its id, and reports what it knows; 3. its
+        //    marker shows that it is another one
+        if ((await this.#otherRuns()).some(run => !runs.some(known => nameOfRun(known) === nameOfRun(run)))) {
+          valid = undefined
         }
-        if (sound === undefined && !isLate) continue
-        estate = { lives: sound ?? [], removed: new Removed(ended) }
+        if (valid === undefined && !isLate) continue
+        restorable = { runs: valid ?? [], removed: new Removed(ended) }
         return
       }
     })
-    return estate
+    return restorable
   }
 
   /**
-   * The lives none of whose values can have been removed unnoticed, the last to end first; undefined = a member may
-   * still tell more.
+   * The runs none of whose values can have been removed unnoticed, the last to end first; undefined = a member may
+   * still report more.
    */
-  async #soundOf (
-    lives: readonly Life[],
-    ended: readonly EndedLife[],
-    told: Map<string, number>
-  ): Promise<readonly EndedLife[] | undefined> {
+  async #validOf (
+    runs: readonly Run[],
+    ended: readonly EndedRun[],
+    reported: Map<string, number>
+  ): Promise<readonly EndedRun[] | undefined> {
     const { others, hasLooked, hear, holdSince, moment, clock } = this.#init
     if (!hasLooked()) return undefined
     const now = moment()
@@ -309,57 +311,57 @@ export class KeptValues {
     const longestSince = (then: Moment): number => isSameBoot(then, now) ? elapsedSince(then, now) : Infinity
     const elapsed = Math.max(0, ...ended.map(({ at }) => longestSince(at)))
     const members = others()
-    const haveTold = await Promise.all(
+    const haveReported = await Promise.all(
       members.map(async id => {
         // a process that never met the member knows of none of its removals
-        const unmet = lives
+        const unmet = runs
           .filter(other => other.id === id && !isEnded(other))
-          .flatMap(other => ended.flatMap(life => unmetSince(life, other) ?? []))
+          .flatMap(other => ended.flatMap(run => unmetSince(run, other) ?? []))
         const wanted = Math.max(elapsed, ...unmet.map(longestSince))
         const since = clock.now() - wanted
         // clock readings differ a little between two checks, and a member reports some seconds more than it is asked
         // for
-        if ((told.get(id) ?? Infinity) <= since + LOOK) return true
+        if ((reported.get(id) ?? Infinity) <= since + LOOK) return true
         if (!(await hear(id, wanted))) return false
-        told.set(id, since)
+        reported.set(id, since)
         return true
       })
     )
-    if (haveTold.includes(false)) return undefined
-    const hasStrangers = members.some(id => !this.#company.clients.has(id) && !lives.some(life => life.id === id))
-    const judge = new Judge({ lives, ended, isTold: id => told.has(id), hasStrangers })
-    const doubts = new Map(ended.map(life => [life, judge.doubtOf(life)]))
-    if ([...doubts.values()].includes('untold')) return undefined
-    const sound = ended.filter(life => doubts.get(life) === undefined)
-    if (sound.length > 0) holdSince(elapsed)
-    return sound.sort((a, b) => b.ended - a.ended)
+    if (haveReported.includes(false)) return undefined
+    const hasStrangers = members.some(id => !this.#peers.clients.has(id) && !runs.some(run => run.id === id))
+    const judge = new Judge({ runs, ended, hasReported: id => reported.has(id), hasStrangers })
+    const doubts = new Map(ended.map(run => [run, judge.doubtOf(run)]))
+    if ([...doubts.values()].includes('unreported')) return undefined
+    const valid = ended.filter(run => doubts.get(run) === undefined)
+    if (valid.length > 0) holdSince(elapsed)
+    return valid.sort((a, b) => b.ended - a.ended)
   }
 
-  async #testamentOf (life: Required<Life>): Promise<EndedLife> {
-    const file = readSealed(this.#init.storage, `${endedName(life)}/${ABOUT}`, this.#init.keys)
-    const [about] = (await file.next()).value as [Testament]
+  async #shutdownRecordOf (run: Required<Run>): Promise<EndedRun> {
+    const file = readSealed(this.#init.storage, `${endedName(run)}/${ABOUT}`, this.#init.keys)
+    const [about] = (await file.next()).value as [ShutdownRecord]
     await file.return(undefined)
-    return { ...about, ...life }
+    return { ...about, ...run }
   }
 
-  async #otherLives (): Promise<Life[]> {
-    return (await this.#lives()).filter(life => nameOfLife(life) !== nameOfLife(this.#life))
+  async #otherRuns (): Promise<Run[]> {
+    return (await this.#runs()).filter(run => nameOfRun(run) !== nameOfRun(this.#run))
   }
 
   /**
-   * Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to take it up. From then on
+   * Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to restore it. From then on
    * the members know better what was removed.
    */
   async #clear (): Promise<void> {
     const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
     if (this.#isOver) return
-    this.#estate &&= Promise.resolve(NOTHING)
+    this.#restorable &&= Promise.resolve(NOTHING)
     await this.#orWarn('cannot clear its folder', async () => {
       await this.#removeKilled(
-        (await this.#lives()).filter(life => !isEnded(life) && life.began < this.#began && !others().includes(life.id))
+        (await this.#runs()).filter(run => !isEnded(run) && run.began < this.#began && !others().includes(run.id))
       )
-      await this.#company.settle()
+      await this.#peers.settle()
     })
   }
 
@@ -372,22 +374,22 @@ export class KeptValues {
   }
 
   async #older (): Promise<string[]> {
-    return (await this.#lives())
+    return (await this.#runs())
       .filter(isEnded)
       .filter(({ ended }) => ended < this.#began)
       .sort((a, b) => a.ended - b.ended)
       .map(endedName)
   }
 
-  async #lives (): Promise<Life[]> {
-    return livesIn(await this.#init.storage.list())
+  async #runs (): Promise<Run[]> {
+    return runsIn(await this.#init.storage.list())
   }
 
   /**
    * Writes this process's values, most recently used first, and what it knew of members and removals. To be called when
    * nothing arrives here any more. Never rejects.
    *
-   * @param others - peer ids of the members that go on living
+   * @param others - peer ids of the members that keep running
    * @param limits - `end`, by {@link Clock.now}: writing stops then, and the values written so far are kept
    * @param suspects - those of `others` that do not answer
    */
@@ -395,49 +397,52 @@ export class KeptValues {
     others: readonly string[], { end, maxBytes }: { end: number, maxBytes: number }, suspects: readonly string[] = []
   ): Promise<void> {
     this.#isOver = true
-    if (this.#estate === undefined) return
+    if (this.#restorable === undefined) return
     await this.#orWarn('could not keep its values', async () => {
       const { storage, warn } = this.#init
-      const { clients } = this.#company
+      const { clients } = this.#peers
       await this.#removeEndedClients()
       // a client is suspected as soon as its connection closes. One that is still connected counts as any member does
       const survivors = others.filter(id => !clients.has(id) || !suspects.includes(id))
       for (const id of survivors) if (clients.delete(id)) await this.#meet(id)
-      // makes room. This process's mark shows that they are of no use, so each may go even if another cannot
+      // makes room. This process's marker shows that they are of no use, so each may go even if another cannot
       for (const path of await this.#older()) await this.#orWarn('cannot clear its folder', () => storage.remove(path))
-      const { unsure, fearsStrangers } = this.#company
+      const { unsure, fearsStrangers } = this.#peers
       if (unsure.length === 0 && fearsStrangers) {
         warn(
-          'keeps no values: a member has joined that does not share the folder, and no process has run for a minute without one since'
+          'keeps no values: a member has joined that does not share the folder, ' +
+            'and no process has run for a minute without one since'
         )
       }
       await this.#write([...survivors, ...unsure], end, unsure.length === 0 && !fearsStrangers ? maxBytes : 0)
-      // only now: with neither the mark nor the renamed folder, nobody would know that this process has lived
-      await storage.remove(aliveName(this.#life))
+      // only now: with neither the marker nor the renamed folder, nobody would know that this process has run
+      await storage.remove(aliveName(this.#run))
     })
   }
 
-  /** Deletes the marks of clients that have ended without stop(). */
+  /** Deletes the markers of clients that have ended without stop(). */
   async #removeEndedClients (): Promise<void> {
     const { storage } = this.#init
-    const { clients, met } = this.#company
-    for (const life of await this.#lives()) {
-      const isClient = clients.has(life.id) && met.includes(nameOfLife(life))
-      if (isClient && await storage.isOrphaned(aliveName(life))) await storage.remove(aliveName(life))
+    const { clients, met } = this.#peers
+    for (const run of await this.#runs()) {
+      const isClient = clients.has(run.id) && met.includes(nameOfRun(run))
+      if (isClient && await storage.isOrphaned(aliveName(run))) await storage.remove(aliveName(run))
     }
   }
 
-  /** Writes up to `maxBytes` of values and the testament. If the disk fills up, it begins again with fewer values. */
+  /**
+   * Writes up to `maxBytes` of values and the shutdown record. If the disk fills up, it begins again with fewer values.
+   */
   async #write (others: readonly string[], end: number, maxBytes: number, isRetry = false): Promise<void> {
     const { storage, keys, groups, removals, moment, clock, warn } = this.#init
-    const part = partName(this.#life)
+    const part = partName(this.#run)
     const writtenAt = clock.now()
     const files = new Map<string, SealedWriter>()
     let bytes = 0
     try {
       for (const { group, key } of inTurns(groups)) {
         if (clock.now() >= end || bytes >= maxBytes) break
-        const server = groups.get(group) as KeptGroup
+        const server = groups.get(group) as SavedGroup
         const value = server.memory.toSend(key)
         if (value === undefined) continue
         let file = files.get(group)
@@ -454,7 +459,7 @@ export class KeptValues {
         if (written !== undefined) await written
       }
       for (const file of files.values()) await file.end()
-      const { lost, met } = this.#company
+      const { lost, met } = this.#peers
       const about = new SealedWriter(storage, `${part}/${ABOUT}`, keys[0])
       await about.add({
         others,
@@ -464,9 +469,9 @@ export class KeptValues {
         groups: [...files.keys()],
         writtenFor: clock.now() - writtenAt,
         at: moment()
-      } satisfies Testament)
+      } satisfies ShutdownRecord)
       await about.end()
-      await storage.rename(part, endedName({ ...this.#life, ended: nextNumber(await this.#lives()) }))
+      await storage.rename(part, endedName({ ...this.#run, ended: nextNumber(await this.#runs()) }))
     } catch (err) {
       await storage.remove(part)
       if (!isFull(err) || bytes === 0) throw err
@@ -475,7 +480,7 @@ export class KeptValues {
     }
   }
 
-  get #life (): Life {
+  get #run (): Run {
     return { id: this.#init.self, began: this.#began }
   }
 
@@ -488,7 +493,7 @@ export class KeptValues {
   }
 }
 
-function * inTurns (groups: ReadonlyMap<string, KeptGroup>): Generator<{ group: string, key: string }> {
+function * inTurns (groups: ReadonlyMap<string, SavedGroup>): Generator<{ group: string, key: string }> {
   const sources = new Map(Array.from(groups, ([group, { memory }]) => [group, memory.left()[Symbol.iterator]()]))
   while (sources.size > 0) {
     for (const [group, left] of sources) {
@@ -501,23 +506,23 @@ function * inTurns (groups: ReadonlyMap<string, KeptGroup>): Generator<{ group: 
 
 // ---- names in the folder ----
 
-/** The name of a mark, or of what a stopped process has left. */
-const LIFE = /^(\d+)(?:\.alive|-(\d+)\.values)\.(\w+)$/
+/** The name of a marker, or of what a stopped process has left. */
+const RUN = /^(\d+)(?:\.alive|-(\d+)\.values)\.(\w+)$/
 
 /** Whether a path names what a stopped process has left. */
 export function isLeft (path: string): boolean {
-  return livesIn([path]).some(isEnded)
+  return runsIn([path]).some(isEnded)
 }
 
-function partName ({ id, began }: Life): string {
+function partName ({ id, began }: Run): string {
   return `${began}.part.${id}`
 }
 
-function aliveName ({ id, began }: Life): string {
+function aliveName ({ id, began }: Run): string {
   return `${began}.alive.${id}`
 }
 
-function endedName ({ id, began, ended }: Required<Life>): string {
+function endedName ({ id, began, ended }: Required<Run>): string {
   return `${began}-${ended}.values.${id}`
 }
 
@@ -526,23 +531,23 @@ function fileOf (group: string): string {
   return createHash('sha256').update(group).digest('hex').slice(0, 32)
 }
 
-/** One life for each process that has a path here. If a process has both an end and a mark, the end counts. */
-function livesIn (paths: readonly string[]): Life[] {
-  const lives = new Map<string, Life>()
+/** One run for each process that has a path here. If a process has both an end and a marker, the end counts. */
+function runsIn (paths: readonly string[]): Run[] {
+  const runs = new Map<string, Run>()
   for (const path of paths) {
-    const [, began, ended, id] = LIFE.exec(path) ?? []
+    const [, began, ended, id] = RUN.exec(path) ?? []
     if (id === undefined) continue
-    const life = { id, began: Number(began) }
-    if (ended !== undefined) lives.set(nameOfLife(life), { ...life, ended: Number(ended) })
-    else if (!lives.has(nameOfLife(life))) lives.set(nameOfLife(life), life)
+    const run = { id, began: Number(began) }
+    if (ended !== undefined) runs.set(nameOfRun(run), { ...run, ended: Number(ended) })
+    else if (!runs.has(nameOfRun(run))) runs.set(nameOfRun(run), run)
   }
-  return [...lives.values()]
+  return [...runs.values()]
 }
 
-function isEnded (life: Life): life is Required<Life> {
-  return life.ended !== undefined
+function isEnded (run: Run): run is Required<Run> {
+  return run.ended !== undefined
 }
 
-function nextNumber (lives: readonly Life[]): number {
-  return 1 + Math.max(0, ...lives.map(({ began, ended = began }) => Math.max(began, ended)))
+function nextNumber (runs: readonly Run[]): number {
+  return 1 + Math.max(0, ...runs.map(({ began, ended = began }) => Math.max(began, ended)))
 }
