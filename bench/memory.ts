@@ -17,7 +17,7 @@ import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promi
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { createGroupcache } from 'groupcache'
-import { GroupMemory } from '../src/store/group-memory.js'
+import { GroupStore, MISS } from '../src/store/group-store.js'
 import { systemClock } from '../src/util/clock.js'
 import { messagePack } from '../src/store/codec/message-pack.js'
 
@@ -26,6 +26,7 @@ const KEYS = 200_000
 const WARM_UP_GETS = 150_000
 const IN_FLIGHT = 100
 const SAMPLE_EVERY = 100
+const OPEN_FENCE = { isOpen: () => true, leasedFrom: -Infinity }
 
 type Get = (key: string) => Promise<unknown>
 interface Subject { open (maxBytes: number): { get: Get, items: () => number }, close (): Promise<void> }
@@ -73,15 +74,15 @@ function overCache (load: (key: string) => unknown): Subject {
   const codec = messagePack()
   return {
     open: maxBytes => {
-      const cache = new GroupMemory({ clock: systemClock, maxBytes, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
+      const cache = new GroupStore({ clock: systemClock, fence: OPEN_FENCE, maxBytes, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
       const get: Get = async key => {
-        const entry = cache.owned(key, systemClock.now())
-        if (entry !== undefined) return cache.decode(key, entry)
+        const value = cache.get(key, systemClock.now())
+        if (value !== MISS) return value
         loads++
         const bytes = codec.encode(await load(key))
-        return cache.decode(key, cache.storeOwned(key, { bytes, ttl: Infinity, tags: [] }, { keep: true }))
+        return cache.decode(key, bytes, cache.put(key, { bytes, ttl: Infinity, tags: [] }, systemClock.now(), 'owned'))
       }
-      return { get, items: () => cache.items }
+      return { get, items: () => cache.size }
     },
     close: async () => {}
   }
@@ -136,33 +137,30 @@ async function runCase (over: string, kind: string): Promise<Outcome> {
 // ---- what one entry takes ----
 
 const COST_ITEMS = 20_000
-const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: string) => string[], reads?: number }> = {
+const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: string) => string[], isRead?: boolean }> = {
   '10 bytes': { value: () => text(9) },
   '1,000 bytes': { value: () => text(997) },
-  '1,000 bytes, decoded': { value: () => text(997), reads: 4 },
+  '1,000 bytes, decoded': { value: () => text(997), isRead: true },
   '1,000 bytes, 3 tags that others share': { value: () => text(997), tags: () => ['users', 'page', `region ${random(20)}`] },
   '1,000 bytes, 3 tags of its own': { value: () => text(997), tags: key => [`a ${key}`, `b ${key}`, `c ${key}`] },
-  'object of 8 properties, decoded': { value: key => LOADERS.object?.(key), reads: 4 },
-  'array of 100 small integers, decoded': { value: () => Array.from({ length: 100 }, () => random(100)), reads: 4 },
-  'array of 100 fractions, decoded': { value: () => Array.from({ length: 100 }, () => random(1e6) / 7), reads: 4 },
-  'object with 10 names of its own, decoded': { value: key => Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`${key} ${i}`, i])), reads: 4 },
-  'object of 40 properties, decoded': { value: () => Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`name${i}`, i])), reads: 4 },
-  '1,000 two-byte letters, decoded': { value: () => 'ж'.repeat(500) + text(500), reads: 4 },
-  '500 bytes in a typed array, decoded': { value: () => ({ a: Uint8Array.from(letters.subarray(0, 500)) }), reads: 4 }
+  'object of 8 properties, decoded': { value: key => LOADERS.object?.(key), isRead: true },
+  'array of 100 small integers, decoded': { value: () => Array.from({ length: 100 }, () => random(100)), isRead: true },
+  'array of 100 fractions, decoded': { value: () => Array.from({ length: 100 }, () => random(1e6) / 7), isRead: true },
+  'object with 10 names of its own, decoded': { value: key => Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`${key} ${i}`, i])), isRead: true },
+  'object of 40 properties, decoded': { value: () => Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`name${i}`, i])), isRead: true },
+  '1,000 two-byte letters, decoded': { value: () => 'ж'.repeat(500) + text(500), isRead: true },
+  '500 bytes in a typed array, decoded': { value: () => ({ a: Uint8Array.from(letters.subarray(0, 500)) }), isRead: true }
 }
 
 async function costOf (shape: string): Promise<{ real: number, counted: number }> {
-  const { value, tags = () => [], reads = 0 } = SHAPES[shape] ?? { value: () => null }
+  const { value, tags = () => [], isRead = false } = SHAPES[shape] ?? { value: () => null }
   const codec = messagePack()
-  const fill = async (): Promise<GroupMemory<unknown>> => {
-    const cache = new GroupMemory({ clock: systemClock, maxBytes: 1024 * MIB, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
+  const fill = async (): Promise<GroupStore<unknown>> => {
+    const cache = new GroupStore({ clock: systemClock, fence: OPEN_FENCE, maxBytes: 1024 * MIB, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
     for (let i = 0; i < COST_ITEMS; i++) {
       const key = `key:${i}`
-      cache.storeOwned(key, { bytes: codec.encode(value(key)), ttl: Infinity, tags: tags(key) }, { keep: true })
-      for (let read = 0; read < reads; read++) {
-        const entry = cache.owned(key, 0)
-        if (entry !== undefined) cache.decode(key, entry)
-      }
+      cache.put(key, { bytes: codec.encode(value(key)), ttl: Infinity, tags: tags(key) }, 0, 'owned')
+      if (isRead) cache.get(key, 0)
     }
     await nextTurn()
     return cache
@@ -179,7 +177,7 @@ async function costOf (shape: string): Promise<{ real: number, counted: number }
   const before = await used()
   const cache = await fill()
   const real = (await used() - before) / COST_ITEMS
-  return { real, counted: cache.bytes / COST_ITEMS }
+  return { real, counted: cache.stats().bytes / COST_ITEMS }
 }
 
 // ---- each in a process of its own ----

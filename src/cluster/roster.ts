@@ -57,7 +57,7 @@ export class Roster {
       view: this.view,
       groups: init.groups,
       clock: init.clock,
-      onSettled: () => { for (const group of init.groups.values()) group.memory.dropHandedOver() },
+      onSettled: () => { for (const group of init.groups.values()) group.memory.dropDelivered() },
       onQuiet: () => { for (const group of init.groups.values()) group.onTakeOverEnd() }
     })
   }

@@ -70,7 +70,7 @@ export class Answers<V> {
   /** Says in which part of its memory this member has the key. */
   place (key: string, now: number): Whereabouts | undefined {
     const { cache } = this.#init
-    return cache.find(key, now)?.where ?? (cache.hasSecond(key) ? 'second' : undefined)
+    return cache.find(key, now)?.where ?? (cache.hasReplica(key) ? 'second' : undefined)
   }
 
   #look (key: string, now: number): Value | undefined {
@@ -184,7 +184,7 @@ export class Answers<V> {
     const entry = cache.forOwner(key, now)
     if (entry !== undefined) return this.#passedOn(entry, entry.view, now)
     // this member does not know yet that the owner has died
-    if (cache.hasSecond(key)) return this.#second(key, now)
+    if (cache.hasReplica(key)) return this.#second(key, now)
     // 1. we took the key over from B; 2. the asker took it over from us; 3. B still has the value
     const next = further(ask)
     return next === undefined

@@ -52,7 +52,7 @@ import type { FoundValues } from '../rpc/wire/found-values.js'
 import type { Removal, Replacement } from '../rpc/wire/removal.js'
 import type { Found } from './remote-reads.js'
 import type { NodeMemory } from '../store/node-memory.js'
-import type { Bond } from '../store/lease.js'
+import type { ReplicaLease } from '../store/lease.js'
 import type { SentValue } from '../store/group-memory.js'
 import type { Age, ClaimId, KeyOfGroup, Settlement } from '../rpc/messages/read.js'
 import type { Load, Place, Wait } from './circles.js'
@@ -211,7 +211,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
         peers.stored(key)
       },
       onDropped: (key, freshUntil) => {
-        this.#loader.times.evicted.add(key, freshUntil, this.#cache.items)
+        this.#loader.times.evicted.add(key, freshUntil, this.#cache.size)
       }
     })
     this.#usage = usage
@@ -589,8 +589,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
     const now = this.#clock.now()
     if (!this.#peers.fence.isOpen(now)) return undefined
     const entry =
-      this.#cache.ownedOrStale(key, now) ??
-      this.#cache.copy(key, now) ??
+      this.#cache.find(key, now)?.entry ??
       this.#cache.second(key, now, { owner: this.#peers.owner(key) })
     return entry === undefined ? undefined : this.decode(key, entry)
   }
@@ -695,7 +694,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
   decode (key: string, entry: Entry<V>): V {
     if (entry === NOTHING) return undefined as V
     try {
-      return this.#cache.decode(key, entry)
+      return this.#cache.decodeEntry(key, entry)
     } catch (cause) {
       this.#cache.remove(key)
       throw new CodecError({ action: 'decode', group: this.name, key, cause })
@@ -714,7 +713,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
   }
 
   stats (): GroupStats {
-    const { items, bytes, hotItems, hotBytes, secondItems, secondBytes, evictions } = this.#cache
+    const { items, bytes, hotItems, hotBytes, secondItems, secondBytes, evictions } = this.#cache.stats()
     return {
       ...this.#counts,
       ...this.#loader.counts,
@@ -763,7 +762,7 @@ export class CacheGroup<V> implements InvalidatedGroup {
     return {
       name: this.name,
       largest: largest.map(({ key, cost }) => ({ key: shownKey(key), bytes: cost })),
-      beginnings: beginningsOf(sample, this.#cache, MAX_BEGINNINGS),
+      beginnings: beginningsOf(sample, this.#cache.stats(), MAX_BEGINNINGS),
       slow: this.#loader.times
         .slowest(this.#clock.now())
         .map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(this.#clock.now() - at) }))
@@ -868,7 +867,8 @@ export class CacheGroup<V> implements InvalidatedGroup {
   invalidate (removal: Removal): void {
     this.#loads.forgetFailures(removal)
     this.claims.forget(removal)
-    forget(removal, this.#cache, [
+    this.#cache.invalidate(removal)
+    detach(removal, [
       this.#gets,
       this.#loads.flights,
       this.#loads.forOthers,
@@ -887,7 +887,8 @@ export class CacheGroup<V> implements InvalidatedGroup {
   }
 
   invalidateCopies (removal: Removal): void {
-    forget(removal, this.#cache.copies, [this.#gets])
+    this.#cache.invalidate(removal, true)
+    detach(removal, [this.#gets])
   }
 
   /**
@@ -958,8 +959,9 @@ export class CacheGroup<V> implements InvalidatedGroup {
    *
    * @param isHeir - this node is to have that member's place
    */
-  keepSecond (value: SentValue, format: string, bond: Bond, isHeir: boolean): void {
-    if (this.encoder.isReadable(format, value.bytes)) this.#cache.storeSecond(value, bond, isHeir)
+  keepSecond (value: SentValue, format: string, bond: ReplicaLease, isHeir: boolean): void {
+    if (!this.hasCopies && !isHeir) return
+    if (this.encoder.isReadable(format, value.bytes)) this.#cache.storeSecond(value, bond)
   }
 
   detachAll (): void {
@@ -1003,19 +1005,20 @@ export class CacheGroup<V> implements InvalidatedGroup {
     const wasAlone = this.#isAlone
     this.#isAlone = peers.members.length <= 1
     this.#cache.applyTtl(this.defaultTtl(''))
+    const hasMoving = this.#cache.count('moving') > 0
     this.#cache.reassign({
       self: peers.self,
       get members () { return peers.members },
-      ownerAt: place => peers.ownerAt(place),
-      heirs: peers.heirs(),
+      ownerAt: peers.ownersNow(),
       lease: id => peers.network.peer(id).lease,
       isSought: id => !wasAlone && peers.network.peer(id).isSought === true,
       hasLeft: id => peers.hasLeft(id),
-      isTold: since => {
+      isNotified: since => {
         if (isTold === undefined) this.doubtSince = Math.min(this.doubtSince, since)
         return isTold
       }
     })
+    if (hasMoving) this.#cache.sweep()
   }
 
   /** Called when no member will fetch moved values any more. */
@@ -1062,31 +1065,14 @@ function ofFailedLoad (err: unknown): undefined {
 
 // Applying a removal to a group of this process.
 
-/**
- * Drops the removed values from memory, and detaches their flights, so that no get joins them and their results are not
- * stored.
- */
-function forget<V> (
+/** Detaches the flights of removed values, so that no get joins them and their results are not stored. */
+function detach (
   removal: Removal,
-  cache: Pick<GroupMemory<V>, 'remove' | 'removeTagged' | 'clear'> &
-    Partial<Pick<GroupMemory<V>, 'expire' | 'expireTagged'>>,
   flights: ReadonlyArray<Pick<Flights<unknown>, 'detach' | 'detachTagged' | 'detachAll'>>
 ): void {
-  switch (removal.kind) {
-    case 'keys':
-      for (const key of removal.keys) {
-        for (const each of flights) each.detach(key)
-        if (removal.isExpiry === true && cache.expire !== undefined) cache.expire(key)
-        else cache.remove(key)
-      }
-      break
-    case 'tag':
-      for (const each of flights) each.detachTagged(removal.tag)
-      if (removal.isExpiry === true && cache.expireTagged !== undefined) cache.expireTagged(removal.tag)
-      else cache.removeTagged(removal.tag)
-      break
-    case 'all':
-      for (const each of flights) each.detachAll()
-      cache.clear()
+  for (const each of flights) {
+    if (removal.kind === 'keys') for (const key of removal.keys) each.detach(key)
+    else if (removal.kind === 'tag') each.detachTagged(removal.tag)
+    else each.detachAll()
   }
 }

@@ -149,7 +149,7 @@ export async function oldAt<V> (
   return {
     previous: {
       get value () {
-        return cache.decode(key, entry)
+        return cache.decodeEntry(key, entry)
       },
       get age () {
         return clock.now() - since

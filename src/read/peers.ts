@@ -43,13 +43,8 @@ export interface Peers {
   readonly fence: Pick<ReadFence, 'isOpen' | 'resync' | 'lapses' | 'leasedFrom'>
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
   owner (key: string): string | undefined
-  /** The owner of all keys at one place of the ring, that is, with one {@link hash32}. */
-  ownerAt (place: number): string | undefined
-  /**
-   * Maps each member to the present owner of all keys that it has owned since the last call; see
-   * cluster/ring/lineage.ts.
-   */
-  heirs (): ReadonlyMap<string, string>
+  /** The owner of each hash32 on the present ring, whatever changes later. */
+  ownersNow (): (hash: number) => string | undefined
   /** The next member on the ring, which is asked when the owner cannot be. */
   successor (key: string): string | undefined
   /** The member that is to have the second copy of a key; see cluster/ring/placement.ts. */

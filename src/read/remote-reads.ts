@@ -107,10 +107,10 @@ export class RemoteReads<V> {
     const { cache, counts } = this.#init
     counts.peerGets++
     const bytes = values.value
-    const value = cache.decodeOnce(bytes)
+    const value = cache.decode(key, bytes)
     counts.peerHits++
     // keep an existing copy: a get that asked since then got it from the same member, later
-    if (isWorthACopy && !cache.hasCopy(key)) {
+    if (isWorthACopy && cache.roleOf(key) !== 'copy') {
       cache.storeCopy(key, { bytes, ttl: values.ttl, tags: values.tags }, { keep: true, lease: values.lease })
     }
     return value
@@ -151,7 +151,7 @@ export class RemoteReads<V> {
       return
     }
     try {
-      cache.readAhead(copy)
+      copy.ahead = { value: cache.decodeEntry(flight.key, copy) }
     } catch (cause) {
       // newer code wrote the value, or another codec without a name did
       cache.remove(flight.key)

@@ -16,7 +16,7 @@ import {
   booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
   sizeOption
 } from '../api/validation.js'
-import type { Clone } from '../store/group-memory.js'
+import type { Clone } from '../store/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, StaleFor } from '../api/types/group.js'
 
 export interface GroupSettings<V> {

@@ -207,7 +207,7 @@ export class Network implements Others {
   holders (): Map<string, number> {
     const now = this.#init.clock.now()
     const holders = new Map<string, number>()
-    for (const { id, toldUntil } of this.#lately()) if (toldUntil > now) holders.set(id, toldUntil)
+    for (const { id, notifiedUntil } of this.#lately()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
     return holders
   }
 
@@ -546,7 +546,7 @@ export class Peer implements Other {
    * {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has
    * just caught up. May be in the past.
    */
-  get toldUntil (): number {
+  get notifiedUntil (): number {
     let at = this.#countedAt
     for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
     return at + LEASE
@@ -718,7 +718,9 @@ export class Peer implements Other {
    * matters, such as a stream or a lease.
    */
   get silentSince (): number | undefined {
-    if (!this.#link.isIdle || this.#responders.size > 0 || this.toldUntil > this.#settings.clock.now()) return undefined
+    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#settings.clock.now()) {
+      return undefined
+    }
     return this.#heardAt
   }
 }

@@ -36,7 +36,7 @@
 // ended: the holder asks all others, as in (c), and answers with what
 //     nobody has removed. That is as good as a value that is loaded at this moment.
 
-import { Bond } from '../store/lease.js'
+import { ReplicaLease } from '../store/lease.js'
 import { within } from '../util/clock.js'
 import { BUSY_FOR, CATCH_UP_TIMEOUT, COPY_CHECK, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../util/constants.js'
 import { ConnectionLostError, GroupNotFoundError } from '../api/errors.js'
@@ -225,7 +225,7 @@ export class Keeper {
     // copies under the old bond count no more
     if (present !== undefined) present.bond.isSafe = false
     this.#bonds.set(from, {
-      bond: new Bond(lease),
+      bond: new ReplicaLease(lease),
       number,
       drops: coherence.catchUp.drops,
       isAnswered: false,
@@ -238,8 +238,8 @@ export class Keeper {
   }
 
   /** Milliseconds since the last moment up to which the owner has certainly told this node of every removal. */
-  #silence ({ under }: Bond): number {
-    return this.#init.clock.now() - (under.toldUntil - LEASE)
+  #silence ({ under }: ReplicaLease): number {
+    return this.#init.clock.now() - (under.notifiedUntil - LEASE)
   }
 
   /**
@@ -248,12 +248,12 @@ export class Keeper {
    */
   ringChanged (): void {
     const { view, groups, clock, coherence } = this.#init
-    const doubtful: Bond[] = []
+    const doubtful: ReplicaLease[] = []
     for (const [id, { bond, hasCopies }] of this.#bonds) {
       if (view.get(id) !== undefined) continue
       this.#bonds.delete(id)
       this.#silentSince.delete(id)
-      if (hasCopies && clock.now() >= bond.toldUntil) doubtful.push(bond)
+      if (hasCopies && clock.now() >= bond.notifiedUntil) doubtful.push(bond)
     }
     const hasSeconds = doubtful.length > 0 && [...groups.values()].some(({ memory }) => memory.secondItems > 0)
     const since = Math.min(
@@ -355,7 +355,7 @@ export class Keeper {
 
 /** The bond with one owner, and the state of its frames. */
 interface KnownBond {
-  readonly bond: Bond
+  readonly bond: ReplicaLease
   /**
    * The number that the owner's next frame must carry. It changes with each frame that has values, and with each new
    * contact.

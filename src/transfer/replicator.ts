@@ -168,7 +168,7 @@ export class Replicator {
       onBequeathed: this.#onBequeathed,
       onReturned: (group, keys) => { for (const key of keys) this.#add(group, key) },
       onLost: id => {
-        if (id === this.#heir) for (const { memory } of init.groups.values()) memory.disinherit()
+        if (id === this.#heir) for (const { memory } of init.groups.values()) memory.clearSent()
         this.#anew.add(id)
         void this.#sweep()
       }
@@ -603,7 +603,7 @@ export class Replicator {
   }
 
   /**
-   * Keeps up contact with a new owner, so that this node may answer with the values that wait for it: see MovedLease.
+   * Keeps up contact with a new owner, so that this node may answer with the values that wait for it: see MovingLease.
    */
   async #keepInTouch (id: string): Promise<void> {
     const { network, clock } = this.#init

@@ -27,7 +27,9 @@ describe('a full cache', () => {
 
   before(async () => {
     const group = await alone({})
-    await readAll(group, keys(1, 0))
+    const [key] = keys(1, 0) as [string]
+    // not a get: with room to spare, its decoded value would be kept and counted
+    await group.set(key, `${key} from a`)
     entryBytes = group.stats().bytes
   })
 

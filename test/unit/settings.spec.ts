@@ -3,7 +3,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
 import { DEFAULT_HOT_MAX_ITEMS, DEFAULT_HOT_TTL, DEFAULT_LOAD_TIMEOUT, DEFAULT_MAX_BYTES, DEFAULT_MAX_CONCURRENT_LOADS, DEFAULT_RPC_TIMEOUT, MAX_VALUE_BYTES } from '../../src/util/constants.js'
 import { show } from '../../src/api/errors.js'
-import { GroupMemory } from '../../src/store/group-memory.js'
+import { GroupStore } from '../../src/store/group-store.js'
 import { messagePack } from '../../src/store/codec/message-pack.js'
 import { bootstrap } from '../../src/cluster/discovery/bootstrap.js'
 import { dns } from '../../src/cluster/discovery/dns.js'
@@ -171,7 +171,7 @@ describe('the options of a group:', () => {
     // room for each item is set aside at once; more than this many would take seconds and gigabytes
     expect(largest, 'items').to.be.at.most(2 ** 24)
     const before = process.memoryUsage().rss
-    expect(new GroupMemory({ clock: new FakeClock(), maxBytes: 1024, hot: { maxItems: Math.min(largest, 2 ** 20), ttl: 5 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 }).hotItems).to.equal(0)
+    expect(new GroupStore({ clock: new FakeClock(), fence: { isOpen: () => true, leasedFrom: 0 }, maxBytes: 1024, hot: { maxItems: Math.min(largest, 2 ** 20), ttl: 5 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 }).size).to.equal(0)
     expect(process.memoryUsage().rss - before).to.be.lessThan(512 * 1024 * 1024)
   })
 })

@@ -12,7 +12,7 @@ import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import { LENGTH_BYTES } from '../../../src/rpc/wire/frames.js'
 import { COPY } from '../../../src/rpc/messages/transfer.js'
 import { readFrame, writeFrame } from '../../../src/rpc/messages/message.js'
-import type { Bond } from '../../../src/store/lease.js'
+import type { ReplicaLease } from '../../../src/store/lease.js'
 import type { KeeperInit } from '../../../src/transfer/keeper.js'
 import type { ReplicatorInit } from '../../../src/transfer/replicator.js'
 import type { Peer } from '../../../src/rpc/network.js'
@@ -33,7 +33,7 @@ class Successor {
   /** As b knows it. */
   #bond = 0
   /** What the copies are kept under. */
-  readonly bonds: Bond[] = []
+  readonly bonds: ReplicaLease[] = []
   /** Whom it has asked what was removed, and in how many milliseconds. */
   readonly asked: Array<[id: string, elapsed: number]> = []
   /** How often it has dropped all that it had. */
@@ -69,7 +69,7 @@ class Successor {
     const group = {
       memory: { secondItems: 1 },
       doubtSince: Infinity,
-      keepSecond: ({ key }: { key: string }, _format: string, bond: Bond) => {
+      keepSecond: ({ key }: { key: string }, _format: string, bond: ReplicaLease) => {
         this.kept.push(key)
         this.bonds.push(bond)
       },
@@ -181,9 +181,9 @@ describe('the second copy of a value', () => {
       successor.loseTouch()
       successor.doTell = doTell
       await successor.take()
-      const [before, after] = successor.bonds as [Bond, Bond]
+      const [before, after] = successor.bonds as [ReplicaLease, ReplicaLease]
       expect(successor.asked).to.deep.equal([['b', 2 * LEASE]])
-      expect([before === after, before.toldUntil > successor.clock.now()]).to.deep.equal([doTell, doTell])
+      expect([before === after, before.notifiedUntil > successor.clock.now()]).to.deep.equal([doTell, doTell])
     }
   })
 
@@ -195,7 +195,7 @@ describe('the second copy of a value', () => {
       successor.doTell = doTell
       await successor.loseOwner()
       expect(successor.asked.map(([id]) => id)).to.deep.equal(asked)
-      expect((successor.bonds[0] as Bond).toldUntil > successor.clock.now()).to.equal(counts)
+      expect((successor.bonds[0] as ReplicaLease).notifiedUntil > successor.clock.now()).to.equal(counts)
     }
   })
 
@@ -213,7 +213,7 @@ describe('the second copy of a value', () => {
       expect(successor.cut).to.deep.equal(isHeard ? [] : ['c'])
       resolve()
       await settled()
-      expect((successor.bonds[0] as Bond).toldUntil).to.equal(Infinity)
+      expect((successor.bonds[0] as ReplicaLease).notifiedUntil).to.equal(Infinity)
     }
   })
 
@@ -226,7 +226,7 @@ describe('the second copy of a value', () => {
       successor.heardAt = successor.clock.now() - silence
       await successor.loseOwner()
       expect([successor.asked.map(([id]) => id), successor.cut]).to.deep.equal(isBusy ? [['c'], []] : [[], ['c']])
-      expect((successor.bonds[0] as Bond).toldUntil).to.equal(Infinity)
+      expect((successor.bonds[0] as ReplicaLease).notifiedUntil).to.equal(Infinity)
     }
   })
 

@@ -1,6 +1,6 @@
 // Mutations of the safeguards for loads and claims.
 
-import { GroupMemory } from '../../../../src/store/group-memory.js'
+import { GroupStore } from '../../../../src/store/group-store.js'
 import { Flight, Flights } from '../../../../src/read/flights.js'
 import { Claims } from '../../../../src/read/claims.js'
 import { OwnLoads } from '../../../../src/read/own-loads.js'
@@ -90,11 +90,11 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'an expired value stays fresh',
     scenario: loads.getAfterExpire,
-    apply: () => all(patch(GroupMemory<unknown>, 'expire', () => nothing), patch(GroupMemory<unknown>, 'expireTagged', () => nothing))
+    apply: () => patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, removal, onlyCopies) { if (!('isExpiry' in removal)) original.call(this, removal, onlyCopies) })
   },
   {
     name: 'a removal only expires the value',
     scenario: loads.getAfterRemove,
-    apply: () => patch(GroupMemory<unknown>, 'remove', () => function (this: GroupMemory<unknown>, key) { this.expire(key) })
+    apply: () => patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, removal, onlyCopies) { original.call(this, removal.kind === 'keys' ? { ...removal, isExpiry: true } : removal, onlyCopies) })
   }
 ]

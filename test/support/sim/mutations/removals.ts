@@ -1,6 +1,6 @@
 // Mutations of the safeguards for removals and catching up.
 
-import { Entry } from '../../../../src/store/entry.js'
+import { Lease } from '../../../../src/store/lease.js'
 import { Announcer } from '../../../../src/invalidation/announcer.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up.js'
 import { Coherence } from '../../../../src/invalidation/coherence.js'
@@ -77,7 +77,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'copies are served without a lease',
     scenario: removals.holderIsCutOff,
-    apply: () => patch(Entry<unknown>, 'isFresh', () => function (this: Entry<unknown>, now) { return now < this.freshUntil })
+    apply: () => patch(Lease, 'allowsServing', () => () => true)
   },
   {
     name: 'no member catches up on missed removals',

@@ -1,42 +1,33 @@
 // Mutations of the safeguards for values that move between members.
 
-import { EntryStore } from '../../../../src/store/entry-store.js'
-import { GroupMemory } from '../../../../src/store/group-memory.js'
-import { Bond, MovedLease } from '../../../../src/store/lease.js'
+import { Eviction } from '../../../../src/store/eviction.js'
+import { GroupStore } from '../../../../src/store/group-store.js'
+import { MovingLease } from '../../../../src/store/lease.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up.js'
 import { RecentRemovals } from '../../../../src/invalidation/removal-memory.js'
 import { TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as transfers from '../scenarios/transfers.js'
+import type { Role } from '../../../../src/store/entry-table.js'
 import type { Mutation } from '../scenario.js'
 
-/** Removals of keys pass over what this member holds for others. */
-function missesMoved (): () => void {
-  return patch(GroupMemory<unknown>, 'remove', original => function (this: GroupMemory<unknown>, key) {
-    if (!this.isMoved(key)) original.call(this, key)
+/** Removals pass over the entries of one role. */
+function removalsSpare (role: Role): () => void {
+  return patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, ...args) {
+    const undo = patch(Eviction<unknown>, 'delete', remove => function (this: Eviction<unknown>, slot) {
+      if (this.table.roleOf(slot) !== role) remove.call(this, slot)
+    })
+    try {
+      original.apply(this, args)
+    } finally {
+      undo()
+    }
   })
 }
 
 /** A key that another member owned for a while is this one's again, with the value from before. */
 function keepsWhatComesBack (): () => void {
-  return patch(MovedLease, 'fate', original => function (this: MovedLease, owner, ring, now) { return owner === ring.self ? 'own' : original.call(this, owner, ring, now) })
-}
-
-/** Removals pass over second copies. */
-function missesSeconds (): () => void {
-  let isRemoval = false
-  const removing = (name: 'remove' | 'removeTagged' | 'expire' | 'expireTagged' | 'clear'): () => void => patch(GroupMemory<unknown>, name, original => function (this: GroupMemory<unknown>, name = '') {
-    isRemoval = true
-    try {
-      original.call(this, name)
-    } finally {
-      isRemoval = false
-    }
-  })
-  return all(
-    ...(['remove', 'removeTagged', 'expire', 'expireTagged', 'clear'] as const).map(removing),
-    patch(EntryStore<unknown>, 'delete', original => function (this: EntryStore<unknown>, key) { return !(isRemoval && this.leaseOf(key) instanceof Bond) && original.call(this, key) })
-  )
+  return patch(MovingLease, 'fate', original => function (this: MovingLease, owner, change, now) { return owner === change.ring.self ? 'own' : original.call(this, owner, change, now) })
 }
 
 export const mutations: readonly Mutation[] = [
@@ -44,7 +35,7 @@ export const mutations: readonly Mutation[] = [
     name: 'neither the previous nor the new owner applies a removal to a moving value',
     scenario: transfers.removalBeforeTransfer,
     apply: () => all(
-      missesMoved(),
+      removalsSpare('moving'),
       patch(RecentRemovals, 'tickets', () => () => []),
       patch(TakeOverCheck, 'hasOutlived', () => () => true)
     )
@@ -52,12 +43,12 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a moving value is not removed, and is kept when its key returns',
     scenario: transfers.keyReturnsAfterRemoval,
-    apply: () => all(missesMoved(), keepsWhatComesBack())
+    apply: () => all(removalsSpare('moving'), keepsWhatComesBack())
   },
   {
     name: 'removals skip replicas',
     scenario: transfers.ownerDiesAfterRemoval,
-    apply: missesSeconds
+    apply: () => removalsSpare('replica')
   },
   {
     name: 'a replica is kept though its owner has missed a removal',
@@ -72,6 +63,6 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'values are not reassigned when the ring changes',
     scenario: transfers.previousOwnerIsCutOff,
-    apply: () => patch(GroupMemory<unknown>, 'reassign', () => nothing)
+    apply: () => patch(GroupStore<unknown>, 'reassign', () => nothing)
   }
 ]

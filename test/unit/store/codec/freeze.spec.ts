@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { freeze, shareDates } from '../../../../src/store/entry.js'
+import { freeze, shareDates } from '../../../../src/store/freeze.js'
 
 describe('freeze()', () => {
   it('freezes all that a value holds', () => {

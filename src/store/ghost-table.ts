@@ -1,7 +1,7 @@
 // Remembers the keys that left a store recently, and popular ones for longer, each as a 16-bit "mark". A returning key
 // tells the store its earlier use count, and how much room new entries need.
 //
-// A store has new entries and proven ones (see entry-store.ts), and shares its room between them. If a key returns soon
+// A store has new entries and proven ones (see eviction.ts), and shares its room between them. If a key returns soon
 // after it was dropped, a little more room would have saved the load. So each return of a new entry gives new entries
 // more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its
 // row, and its effect is divided by the number of marks of its kind.
@@ -12,7 +12,7 @@
 // The numbers below were chosen by replaying recorded traces; see docs/caching.md.
 
 /** Limit of a key's use count, which omits the first use: a mark has four bits for it. */
-export const MOST_USES = 15
+export const MAX_USES = 15
 
 /** Kinds of marks: why an entry left. */
 const REMOVED = 0
@@ -20,7 +20,7 @@ const DROPPED_NEW = 1
 const DROPPED_PROVEN = 2
 
 const MARKS_PER_ENTRY = 2
-const MARKS_TOGETHER = 8
+const ROW_LENGTH = 8
 /** A mark is 1 bit that says whether the entry was dropped for room, 4 bits of uses, and 11 bits of the key's hash. */
 const DROPPED_BIT = 2 ** 15
 const USES_SHIFT = 11
@@ -28,15 +28,15 @@ const HASH_BITS = 2 ** USES_SHIFT - 1
 /** The newest marks of a row are never replaced, however few uses they have. */
 const NEWEST = 4
 /**
- * An evicted key returns with USES_KEPT of its uses, less USES_FADED for each place that its mark has moved back in its
- * row.
+ * An evicted key returns with USES_KEPT of its uses, less USES_FADED for each position that its mark has moved back in
+ * its row.
  */
 const USES_KEPT = 0.75
 const USES_FADED = 0.25
 /** The new entries' share of the room: initial, minimum and maximum. */
 const FIRST_SHARE = 0.2
-const LEAST_SHARE = 0.02
-const MOST_SHARE = 0.8
+const MIN_SHARE = 0.02
+const MAX_SHARE = 0.8
 /** The new entries' share is at most this multiple of their fraction of all uses. */
 const SHARE_FOR_USES = 2
 /** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
@@ -46,15 +46,15 @@ const STEP_DOWN = 20
  * This fraction of all marks is added to the divisor of a step, so that a return of a rare kind cannot move the share
  * far.
  */
-const LEAST_OF_A_KIND = 1 / 64
+const MIN_OF_A_KIND = 1 / 64
 /** `#secondUses` averages over this many recent uses, as a fraction of the number of marks. */
 const USES_WEIGHED = 1 / 4
 
-export class Departed {
+export class GhostTable {
   /** The part of the room that new entries may take. */
   newShare = FIRST_SHARE
   /**
-   * One mark per key; one key in 250 is mistaken for another. In rows of {@link MARKS_TOGETHER}, the newest first. 0 =
+   * One mark per key; one key in 250 is mistaken for another. In rows of {@link ROW_LENGTH}, the newest first. 0 =
    * none.
    */
   #marks = new Uint16Array(0)
@@ -69,14 +69,14 @@ export class Departed {
    * Remembers a key that leaves.
    *
    * @param hash - the same in each process, so that the same gets lead to the same evictions
-   * @param uses - not counting the first, up to {@link MOST_USES}; 0 = the entry was new
+   * @param uses - not counting the first, up to {@link MAX_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
    * @param entries - the store's size: twice as many keys are remembered. If the table is far too small for that, an
    * empty larger one replaces it
    */
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {
     if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
-      this.#marks = new Uint16Array(MARKS_TOGETHER * Math.ceil(MARKS_PER_ENTRY * entries / MARKS_TOGETHER))
+      this.#marks = new Uint16Array(ROW_LENGTH * Math.ceil(MARKS_PER_ENTRY * entries / ROW_LENGTH))
       this.#counts.fill(0)
       this.#weightOfUse = 1 / (USES_WEIGHED * this.#marks.length)
     }
@@ -90,13 +90,13 @@ export class Departed {
   }
 
   /**
-   * Picks the place in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest of
-   * those with the fewest uses.
+   * Picks the position in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest
+   * of those with the fewest uses.
    */
   #leastUsed (row: number): number {
     let found = row
     let fewest = Infinity
-    for (let at = row + MARKS_TOGETHER - 1; at >= row + NEWEST; at--) {
+    for (let at = row + ROW_LENGTH - 1; at >= row + NEWEST; at--) {
       const mark = this.#marks[at] as number
       if (mark === 0) return at
       if (usesOf(mark) >= fewest) continue
@@ -112,14 +112,14 @@ export class Departed {
   }
 
   /**
-   * Forgets a key that is stored again.
+   * Removes the mark of a key that is stored again.
    * @returns its uses after the first one, this return included; 0 = it is not remembered
    */
-  comesBack (hash: number): number {
+  take (hash: number): number {
     if (this.#marks.length === 0) return 0
     const row = this.#row(hash)
     const mark = markOf(hash)
-    for (let newer = 0; newer < MARKS_TOGETHER; newer++) {
+    for (let newer = 0; newer < ROW_LENGTH; newer++) {
       const found = this.#marks[row + newer] as number
       if ((found & HASH_BITS) !== mark) continue
       this.#marks[row + newer] = 0
@@ -138,10 +138,10 @@ export class Departed {
     this.used(usesOf(mark))
     const step =
       (kind === DROPPED_NEW ? STEP_UP : -STEP_DOWN) /
-      ((this.#counts[kind] as number) + LEAST_OF_A_KIND * this.#marks.length)
+      ((this.#counts[kind] as number) + MIN_OF_A_KIND * this.#marks.length)
     this.newShare = Math.max(
-      LEAST_SHARE,
-      Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MOST_SHARE)
+      MIN_SHARE,
+      Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MAX_SHARE)
     )
   }
 
@@ -152,7 +152,7 @@ export class Departed {
 
   /** The hash's upper bits pick the row, since its lower bits go into the mark. */
   #row (hash: number): number {
-    return MARKS_TOGETHER * Math.floor((hash >>> 0) / 2 ** 32 * this.#marks.length / MARKS_TOGETHER)
+    return ROW_LENGTH * Math.floor((hash >>> 0) / 2 ** 32 * this.#marks.length / ROW_LENGTH)
   }
 }
 
@@ -161,7 +161,7 @@ function markOf (hash: number): number {
 }
 
 function usesOf (mark: number): number {
-  return mark >>> USES_SHIFT & MOST_USES
+  return mark >>> USES_SHIFT & MAX_USES
 }
 
 function kindOf (mark: number): number {

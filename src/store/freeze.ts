@@ -1,0 +1,126 @@
+// Decoded values are shared by all readers of a process, so none of them may change one. The walk that
+// freezes a value also measures it, because it is kept in addition to its encoded form.
+
+import { inspect } from 'node:util'
+
+/**
+ * The garbage collector lets its heap grow to several times what is alive in it before it collects. So what lies on the
+ * heap is counted with this multiple; what lies outside of it, as it is.
+ */
+export const HEAP_FACTOR = 3
+const TWO_BYTE_LETTER = /[\u0100-\uffff]/
+const STRING_BYTES = 24
+/** An object with its first four properties, an array's two headers. */
+export const OBJECT_BYTES = 56
+export const SLOT_BYTES = 8
+/** V8 allocates a number that is not a small integer separately. */
+const NUMBER_BYTES = 16
+export const DATE_BYTES = 112
+/** Overhead of a typed array and its buffer. */
+const VIEW_BYTES = 200
+/** Limit on distinct property names that get a Date getter. More names suggest a lookup table rather than rows. */
+const MAX_NAMES = 1_000
+const TIMES = Symbol('times')
+const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParams]
+
+/**
+ * Freezes a value and all it holds.
+ *
+ * A string takes STRING_BYTES and one or two bytes a unit; an object OBJECT_BYTES, SLOT_BYTES and the
+ * length of the name for each property, since names are mostly shared but need not be; an array the same
+ * without names; a number nothing beyond its slot, or NUMBER_BYTES; a typed array VIEW_BYTES and its length.
+ *
+ * @returns about how many bytes it takes, or undefined if somebody could still change it. Dates, Sets, Maps, URLs
+ * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and code that throws an Error
+ * may add to it. Typed arrays cannot be frozen either, but count as frozen: copying them for each reader would cost too
+ * much.
+ * @param seen - objects already visited: a codec may return cycles, or the same object several times
+ */
+export function freeze (value: unknown, seen?: Set<object>): number | undefined {
+  if (typeof value === 'string') return STRING_BYTES + value.length * (TWO_BYTE_LETTER.test(value) ? 2 : 1)
+  if (typeof value === 'number') return (value | 0) === value ? 0 : NUMBER_BYTES
+  if (typeof value === 'bigint') return NUMBER_BYTES + value.toString(16).length
+  if (value === null || typeof value !== 'object') return 0
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype !== Object.prototype && prototype !== Array.prototype) {
+    if (ArrayBuffer.isView(value)) return VIEW_BYTES + value.byteLength
+    if (MUTABLE.some(Kind => value instanceof Kind)) return undefined
+  }
+  if (seen?.has(value) === true) return 0
+  seen?.add(value)
+  Object.freeze(value)
+  const times = (value as Partial<Dated>)[TIMES]
+  let size: number | undefined = OBJECT_BYTES
+  const count = (name: string | undefined, part: unknown): void => {
+    // created at the first nested object: flat values need no Set
+    if (seen === undefined && typeof part === 'object' && part !== null) seen = new Set([value])
+    const partSize = freeze(part, seen)
+    size = size === undefined || partSize === undefined ? undefined : size + SLOT_BYTES + (name?.length ?? 0) + partSize
+  }
+  if (Array.isArray(value) && times === undefined) {
+    // forEach skips holes, of which there may be billions
+    value.forEach(part => { count(undefined, part) })
+  } else {
+    for (const name of Object.keys(value)) count(name, times?.[name] ?? (value as Record<string, unknown>)[name])
+  }
+  return size
+}
+
+/** An object whose Date getters read their timestamps from `TIMES`. */
+interface Dated { readonly [TIMES]: Readonly<Record<string, number>> }
+
+/** One getter per property name, so that rows of one kind keep one V8 shape and stay fast to read. */
+const getters = new Map<string, PropertyDescriptor>()
+
+function getterOf (name: string): PropertyDescriptor | undefined {
+  let getter = getters.get(name)
+  if (getter === undefined && getters.size < MAX_NAMES) {
+    getter = { enumerable: true, get (this: Dated) { return new Date(this[TIMES][name] as number) } }
+    getters.set(name, getter)
+  }
+  return getter
+}
+
+/** Makes `console.log` show Dates instead of getters. */
+const SHOWN: PropertyDescriptor = {
+  value (this: object) {
+    return Array.isArray(this) ? [...(this as unknown[])] : { ...this }
+  }
+}
+
+/**
+ * Makes a value that contains Dates shareable. A Date cannot be frozen, so each is replaced by a getter that returns a
+ * new Date on every read. Copying a hundred rows for each reader would take a hundred times as long as a get.
+ *
+ * @returns the replacement for the value: objects and arrays are new, the rest is unchanged
+ */
+export function shareDates (value: unknown, seen = new Map<unknown, unknown>()): unknown {
+  const isArray = Array.isArray(value)
+  if (!isArray && (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype)) {
+    return value
+  }
+  const known = seen.get(value)
+  if (known !== undefined) return known
+  const parts = value as Record<string, unknown>
+  const names = Object.keys(parts)
+  const hasDates = names.some(name => parts[name] instanceof Date)
+  // build a new object: turning a property into a getter makes V8 keep the object as a slow dictionary
+  const shared = (isArray ? new Array(value.length) : {}) as Record<string, unknown>
+  seen.set(value, shared)
+  const times: Record<string, number> = Object.create(null) as Record<string, number>
+  for (const name of names) {
+    const part = parts[name]
+    const getter = part instanceof Date ? getterOf(name) : undefined
+    if (getter !== undefined) {
+      times[name] = (part as Date).getTime()
+      Object.defineProperty(shared, name, getter)
+    } else {
+      const value = shareDates(part, seen)
+      // assigning to `__proto__` would set the prototype
+      if (name === '__proto__') {
+        Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })
+      } else shared[name] = value
+    }
+  }
+  return hasDates ? Object.defineProperties(shared, { [TIMES]: { value: times }, [inspect.custom]: SHOWN }) : shared
+}

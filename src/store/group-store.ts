@@ -1,0 +1,558 @@
+// One member's values of one group. Each has a role (entry-table.ts), which decides the order of eviction
+// (eviction.ts), and unless this member owns it, a lease (lease.ts).
+//
+// Every read goes through #find, which checks the read fence, the ttl and the lease. No slot and no view of the arena
+// leaves this folder: a reader gets a decoded value or a copy, or passes a sink that copies the bytes at once.
+// `now` comes from the caller, so that a batch reads the clock once.
+
+import { hash32 } from '../cluster/ring/hash-ring.js'
+import { MAX_STAND_INS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
+import { MAX_PACKED_BYTES } from './arena.js'
+import { ValueDecoder } from './value-decoder.js'
+import {
+  COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf
+} from './entry-table.js'
+import { Eviction } from './eviction.js'
+import { FallbackLease } from './lease.js'
+import { NodeMemory } from './node-memory.js'
+import { RecordReader } from './records.js'
+import { RingChange } from './ring-change.js'
+import { Snapshot } from './snapshot.js'
+import { keysPage, survey } from './survey.js'
+import type { GroupStats, StaleFor } from '../api/types/group.js'
+import type { Clock } from '../util/clock.js'
+import type { Role } from './entry-table.js'
+import type { Victims } from './eviction.js'
+import type { Lease, NewRing, ReplicaLease } from './lease.js'
+import type { Selection } from './snapshot.js'
+import type { OwnedKeys, Survey } from './survey.js'
+import type { AnswerSink, Content, Description, Entry, Hit, Invalidation, StoreSettings, Want } from './types.js'
+
+export interface GroupStoreInit<V> extends StoreSettings<V> {
+  clock: Clock
+  /** The read fence. Values of other owners are served only from `leasedFrom` on: removals do not wait before. */
+  fence: { isOpen (now: number): boolean, readonly leasedFrom: number }
+  /** The limit for all groups together; absent = there is none. */
+  node?: NodeMemory | undefined
+  /** Called when this member loads or is set a value that it owns; with `copies: 2` also when it takes one over. */
+  onOwned?: (key: string) => void
+  /** Called for each owned or moving value that is evicted. */
+  onDropped?: (key: string, freshUntil: number) => void
+}
+
+/** What {@link GroupStore.get} returns if it has no value: undefined is a value like any other. */
+export const MISS = Symbol('miss')
+
+/** A value is popular if other members ask for it twice within this many seconds. */
+const POPULAR_WITHIN = 60
+/** A cache counts as full above this fraction of its limit. */
+const NEARLY_FULL = 0.9
+/** The limits of fallback values. A {@link FallbackLease} ends by itself, and the value may then be inherited. */
+const FOR_SILENT_OWNER = { maxItems: MAX_STAND_INS, ttl: STAND_IN_TTL }
+const FOR_DEAD_OWNER = { maxItems: MAX_STAND_INS, ttl: Infinity }
+
+export class GroupStore<V> {
+  /** What the last successful {@link get} has found. */
+  hit: Hit = 'owned'
+  readonly #clock: Clock
+  readonly #fence: GroupStoreInit<V>['fence']
+  readonly #onOwned: GroupStoreInit<V>['onOwned']
+  readonly #node: NodeMemory
+  readonly #table: EntryTable<V>
+  readonly #eviction: Eviction<V>
+  #settings: StoreSettings<V>
+  #decoder!: ValueDecoder<V>
+  /** The longest time after its ttl for which any value may be served; Infinity if a function decides. */
+  #maxStale = 0
+  /** Some values may have {@link UNSET_TTL}. */
+  #hasUnsetTtl = false
+  /** The last change of the ring, until the take-over ends. */
+  #change: RingChange<V> | undefined
+
+  constructor (init: GroupStoreInit<V>) {
+    this.#clock = init.clock
+    this.#fence = init.fence
+    this.#onOwned = init.onOwned
+    this.#node = init.node ?? new NodeMemory(Infinity, 0)
+    this.#table = new EntryTable(this.#node)
+    this.#eviction = new Eviction(this.#table, this.#node, init.onDropped)
+    this.#node.groups.add(this.#eviction)
+    this.configure(this.#settings = init)
+  }
+
+  /** Applies new settings. Owned values stay; copies and decoded values are dropped. */
+  configure (settings: StoreSettings<V>): void {
+    this.sweep()
+    if (this.#settings.copies === 2 && settings.copies !== 2) this.#clearList(REPLICA)
+    this.#settings = { ...settings }
+    const times = [settings.staleWhileRevalidate, settings.staleIfError]
+    this.#maxStale = Math.max(...times.map(time => typeof time === 'number' ? time : Infinity))
+    this.#clearList(COPY)
+    this.#decoder = new ValueDecoder(settings.codec, settings.clone ?? false, this.#eviction, this.#node)
+    this.#eviction.maxBytes = settings.maxBytes
+    this.#eviction.makeRoom(0)
+  }
+
+  /** Frees all values and leaves the process's memory limit. */
+  close (): void {
+    this.clear()
+    this.#node.groups.delete(this.#eviction)
+  }
+
+  // ---- reading ----
+
+  /**
+   * The value for a caller of this process, as the option `clone` promises it. Sets {@link hit}.
+   * @throws what the codec throws. The entry is then removed
+   */
+  get (key: string, now: number): V | typeof MISS {
+    const slot = this.#find(key, now, 'servable')
+    if (slot === NONE) return MISS
+    const table = this.#table
+    this.hit = table.lease[slot] !== undefined ? 'copy' : now < (table.freshUntil[slot] as number) ? 'owned' : 'stale'
+    return this.#decoder.read(key, slot)
+  }
+
+  /**
+   * Answers another member's request for a key, if there is a value.
+   * @returns undefined if there is none: the sink was not called
+   */
+  serve (
+    key: string,
+    now: number,
+    sink: AnswerSink,
+    index: number,
+    format: string,
+    want: Want = 'servable'
+  ): Hit | undefined {
+    const slot = this.#find(key, now, want)
+    if (slot === NONE) return undefined
+    const table = this.#table
+    const ttl = Math.max(0, (table.freshUntil[slot] as number) - now)
+    const tags = table.tags[slot] ?? NO_TAGS
+    // only the owner notifies the asker of removals
+    const mayKeep = table.lease[slot] === undefined
+    const isPopular = mayKeep && this.#stamp(slot, now)
+    this.#eviction.use(slot)
+    sink.answer(index, { bytes: table.view(slot), ttl, tags, format, mayKeep, isPopular })
+    return !mayKeep ? 'copy' : ttl > 0 ? 'owned' : 'stale'
+  }
+
+  /** Records a request of another member that was answered without {@link serve}. @returns whether it is popular */
+  asked (key: string, now: number): boolean {
+    const slot = this.#slotOf(key)
+    return slot !== NONE && this.#stamp(slot, now)
+  }
+
+  #stamp (slot: number, now: number): boolean {
+    const { popularUntil } = this.#table
+    const isPopular = now / 1_000 < (popularUntil[slot] as number)
+    popularUntil[slot] = now / 1_000 + POPULAR_WITHIN
+    return isPopular
+  }
+
+  /** A copy of an entry. It does not count as a use. */
+  peek (key: string, now: number, want: Want): Entry | undefined {
+    const slot = this.#find(key, now, want)
+    if (slot === NONE) return undefined
+    const view = this.#table.view(slot)
+    return { ...this.#describe(slot, now), bytes: view.length > MAX_PACKED_BYTES ? view : view.slice() }
+  }
+
+  /** As {@link peek}, without the bytes. */
+  describe (key: string, now: number, want: Want): Description | undefined {
+    const slot = this.#find(key, now, want)
+    return slot === NONE ? undefined : this.#describe(slot, now)
+  }
+
+  #describe (slot: number, now: number): Description {
+    const table = this.#table
+    return {
+      role: table.roleOf(slot),
+      lease: table.lease[slot],
+      length: table.length[slot] as number,
+      tags: table.tags[slot] ?? NO_TAGS,
+      ttl: Math.max(0, (table.freshUntil[slot] as number) - now),
+      age: Math.max(0, now - (table.loadedAt[slot] as number))
+    }
+  }
+
+  /**
+   * The role of a key's entry, however old, or else of its replica. It gives no value away, so it ignores the fence.
+   */
+  roleOf (key: string): Role | undefined {
+    const slot = this.#slotOf(key) || this.#slotOf(key, true)
+    return slot === NONE ? undefined : this.#table.roleOf(slot)
+  }
+
+  hasReplica (key: string): boolean {
+    return this.#slotOf(key, true) !== NONE
+  }
+
+  /** The one way to a value: returns the slot of an entry that the reader may have, or {@link NONE}. */
+  #find (key: string, now: number, want: Want): number {
+    if (!this.#fence.isOpen(now)) return NONE
+    const first = want === 'replica' ? this.#slotOf(key, true) : this.#slotOf(key)
+    if (first !== NONE && this.#isWanted(first, now, want)) return first
+    if (want !== 'replica' && want !== 'forOwner') return NONE
+    const second = this.#slotOf(key, want === 'forOwner')
+    return second !== NONE && this.#isWanted(second, now, want) ? second : NONE
+  }
+
+  /** Deletes an entry that nobody will want again. A stale owned value stays, for the caller that renews it. */
+  #isWanted (slot: number, now: number, want: Want): boolean {
+    const table = this.#table
+    const lease = table.lease[slot]
+    const staleFor = now - (table.freshUntil[slot] as number)
+    if (table.isDetached(slot) || (staleFor >= 0 && lease !== undefined)) {
+      this.#eviction.delete(slot)
+      return false
+    }
+    if (lease === undefined) {
+      if (staleFor < 0) return want !== 'expired' && want !== 'ifError' && want !== 'replica'
+      if (want !== 'servable' && want !== 'ifError') return want === 'expired'
+      const { staleWhileRevalidate, staleIfError } = this.#settings
+      return staleFor < this.#staleTime(want === 'servable' ? staleWhileRevalidate : staleIfError, table.view(slot))
+    }
+    const list = table.list[slot] as number
+    if (want === 'forOwner' && list <= DELIVERED) return true
+    if (now < this.#fence.leasedFrom) return false
+    if (want === 'forOwner') return list === REPLICA && now < lease.notifiedUntil
+    if (want === 'replica') return list === REPLICA || list <= PROVEN
+    if (want !== 'servable' && want !== 'fresh') return false
+    if (lease.allowsServing(now)) return true
+    if (list > DELIVERED) this.#eviction.delete(slot)
+    return false
+  }
+
+  /** If the user's function throws, the stale value is not served. */
+  #staleTime (option: number | StaleFor<V>, bytes: Uint8Array): number {
+    if (typeof option === 'number') return option
+    try {
+      return option(this.#settings.codec.decode(bytes))
+    } catch {
+      return 0
+    }
+  }
+
+  /** The slot of a key's replica or of its other entry, after the last change of the ring was applied to both. */
+  #slotOf (key: string, isReplica = false, hash?: number): number {
+    const table = this.#table
+    if (this.#change?.isPending === true) {
+      hash ??= hash32(key)
+      const now = this.#clock.now()
+      this.#change.settle(table.find(hash, true, key), now)
+      this.#change.settle(table.find(hash, false, key), now)
+    }
+    return (isReplica ? undefined : table.keptSlots.get(key)) ?? table.find(hash ?? hash32(key), isReplica, key)
+  }
+
+  /**
+   * Decodes a value that the caller holds, for one caller.
+   * @param bytes - must never be overwritten
+   * @param id - what {@link put} has returned for these bytes: the decoded value is then kept with that entry
+   * @throws what the codec throws. That entry is then removed
+   */
+  decode (key: string, bytes: Uint8Array, id = 0): V {
+    const slot = this.#table.slotOf(id)
+    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(key, slot)
+  }
+
+  // ---- storing ----
+
+  /**
+   * Stores a value in place of the key's previous one. An owned value also replaces the key's replica. The bytes are
+   * copied, unless they are long and fill their buffer.
+   *
+   * @param lease - for a copy or a fallback value: the owner's, or a {@link FallbackLease} if the owner is dead
+   * @returns an id for {@link decode}; 0 = the value is not worth storing, or is larger than the cache
+   */
+  put (key: string, content: Content, now: number, role: 'owned' | 'copy' | 'fallback', lease?: Lease): number {
+    const table = this.#table
+    const { bytes, tags, age = 0 } = content
+    const { hot, staleWhileRevalidate, staleIfError } = this.#settings
+    const list = role === 'owned' ? NEW : role === 'copy' ? COPY : FALLBACK
+    let ttl = this.#ttlOf(content.ttl, age)
+    let maxItems = Infinity
+    if (list !== NEW) {
+      // fallback values are kept even without a hot cache: if each get of a dead owner's key loaded, its successor
+      // would be overrun
+      const limits = list === COPY ? hot : lease instanceof FallbackLease ? FOR_DEAD_OWNER : FOR_SILENT_OWNER
+      if (limits === false || ttl <= 0 || lease?.isRunning(now) !== true) return 0
+      maxItems = limits.maxItems
+      ttl = Math.min(ttl, limits.ttl)
+      lease.need(now + ttl)
+    }
+    const hash = hash32(key)
+    const previous = this.#slotOf(key, false, hash)
+    // popularity belongs to the key
+    const popularUntil = table.popularUntil[previous] as number
+    this.#delete(previous)
+    if (list === NEW) this.#delete(this.#slotOf(key, true, hash))
+    const isUseful =
+      ttl > 0 || this.#staleTime(staleWhileRevalidate, bytes) > 0 || this.#staleTime(staleIfError, bytes) > 0
+    const keyForm = keyFormOf(key)
+    const cost = entryCost(keyForm, bytes.length, tags)
+    let id = 0
+    if (isUseful && cost <= this.capacity) {
+      if ((table.itemsIn[list] as number) >= maxItems) this.#eviction.evict(table.oldest(list))
+      this.#makeRoom(hash, cost, now, 'any')
+      const slot = table.add(list, list === NEW ? undefined : lease, hash, keyForm, bytes.length, tags, cost)
+      table.write(slot, key, bytes)
+      table.freshUntil[slot] = now + ttl
+      table.loadedAt[slot] = now - age
+      table.popularUntil[slot] = popularUntil
+      if (list === NEW) this.#eviction.admit(slot, content.took)
+      id = table.idOf(slot)
+    }
+    if (list === NEW) this.#onOwned?.(key)
+    return id
+  }
+
+  /**
+   * Stores the records of a batch from another member's {@link snapshot}. It ignores the read fence.
+   *
+   * @param lease - makes them replicas, which evict no value that gets are answered with. Without it they are owned
+   * values, and a key that has a fresh one keeps that
+   * @param accepts - false = do not store this record
+   * @returns the indexes of the records that were not accepted, and how many were stored
+   * @throws what {@link RecordReader.next} throws
+   */
+  append (
+    batch: Uint8Array,
+    now: number,
+    lease?: ReplicaLease,
+    accepts?: (hash: number, record: RecordReader) => boolean
+  ): { refused: number[], stored: number } {
+    this.sweep()
+    const table = this.#table
+    const { capacity } = this
+    const isReplica = lease !== undefined
+    const hasReplicas = this.#settings.copies === 2
+    const victims = !isReplica ? 'any' : hasReplicas ? 'replicas' : 'unneeded'
+    const result = { refused: [] as number[], stored: 0 }
+    const record = new RecordReader(batch)
+    for (let index = 0; record.next(); index++) {
+      const { hash, keyForm, length, tags, age } = record
+      if (accepts?.(hash, record) === false) {
+        result.refused.push(index)
+        continue
+      }
+      // the key becomes a string only if some entry has its hash
+      if (table.find(hash, true) !== NONE) this.#delete(table.find(hash, true, record.key))
+      if (!isReplica && table.find(hash, false) !== NONE) {
+        const previous = table.find(hash, false, record.key)
+        if (table.lease[previous] === undefined && now < (table.freshUntil[previous] as number) && previous !== NONE) {
+          continue
+        }
+        this.#delete(previous)
+      }
+      const cost = entryCost(keyForm, length, tags)
+      if (cost > capacity || !this.#makeRoom(hash, cost, now, victims)) continue
+      const slot = table.add(isReplica ? REPLICA : NEW, lease, hash, keyForm, length, tags, cost)
+      if (length > MAX_PACKED_BYTES) table.write(slot, record.key, record.value)
+      else table.copyFrom(slot, record.bytes, record.keyAt)
+      table.freshUntil[slot] = now + this.#ttlOf(record.ttl, age)
+      table.loadedAt[slot] = now - age
+      result.stored++
+      if (!isReplica && hasReplicas) this.#onOwned?.(record.key)
+    }
+    return result
+  }
+
+  /** Makes room for a new entry in memory and in the index. @returns whether it fits */
+  #makeRoom (hash: number, cost: number, now: number, victims: Victims): boolean {
+    const eviction = this.#eviction
+    const crowded = this.#table.crowded(hash)
+    if (crowded !== NONE) eviction.evict(crowded, false)
+    eviction.expiredBefore = now - this.#maxStale
+    return eviction.makeRoom(cost, victims)
+  }
+
+  #ttlOf (ttl: number, age: number): number {
+    if (ttl !== UNSET_TTL) return ttl
+    const { ttl: ofGroup = Infinity } = this.#settings
+    if (ofGroup !== Infinity) return ofGroup - age
+    this.#hasUnsetTtl = true
+    return ttl
+  }
+
+  /** Gives the group's ttl to the values that were stored before this member knew it. */
+  applyTtl (ttl: number): void {
+    if (!this.#hasUnsetTtl || ttl >= UNSET_TTL) return
+    this.#hasUnsetTtl = false
+    const { freshUntil, loadedAt, end } = this.#table
+    for (let slot = FIRST_SLOT; slot < end; slot++) {
+      if (freshUntil[slot] === UNSET_TTL) freshUntil[slot] = (loadedAt[slot] as number) + ttl
+    }
+  }
+
+  /** For the test kit: makes all values `ms` older. */
+  age (ms: number): void {
+    const { freshUntil, loadedAt, end } = this.#table
+    for (let slot = FIRST_SLOT; slot < end; slot++) {
+      (freshUntil[slot] as number) -= ms
+      ;(loadedAt[slot] as number) -= ms
+    }
+  }
+
+  // ---- removing ----
+
+  /** Applies a removal to the entries of every role, or only to copies. */
+  invalidate (removal: Invalidation, onlyCopies = false): void {
+    const table = this.#table
+    if (removal.kind === 'all') {
+      if (onlyCopies) this.#clearList(COPY)
+      else this.clear()
+      return
+    }
+    // an expiry depends on the role
+    if (removal.kind === 'tag') this.sweep()
+    const slots = removal.kind === 'tag'
+      ? [...table.slotsByTag.get(removal.tag) ?? []]
+      : removal.keys.flatMap(key => [this.#slotOf(key), this.#slotOf(key, true)])
+    for (const slot of slots) {
+      // a key may be named twice
+      if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) continue
+      if (removal.isExpiry === true && table.lease[slot] === undefined) {
+        table.freshUntil[slot] = Math.min(table.freshUntil[slot] as number, this.#clock.now())
+        table.dropDecoded(slot)
+      } else this.#eviction.delete(slot)
+    }
+  }
+
+  remove (key: string): void {
+    this.invalidate({ kind: 'keys', keys: [key] })
+  }
+
+  clear (): void {
+    this.#table.clear()
+    this.sweep()
+  }
+
+  #delete (slot: number): void {
+    if (slot !== NONE) this.#eviction.delete(slot)
+  }
+
+  #clearList (list: number): void {
+    while (this.#table.itemsIn[list] !== 0) this.#table.delete(this.#table.oldest(list))
+  }
+
+  // ---- changes of the ring, and values for other members ----
+
+  /** Call at every change of the ring; see ring-change.ts. */
+  reassign (ring: NewRing): void {
+    this.sweep()
+    const onOwned = this.#settings.copies === 2 ? this.#onOwned : undefined
+    this.#change = new RingChange(ring, this.#eviction, this.#clock, onOwned)
+  }
+
+  /** Applies the last change of the ring to all entries that it has not reached yet. */
+  sweep (): void {
+    this.#change?.sweep()
+  }
+
+  /** Call after making contact with a new owner, so that its values may be served while that contact lasts. */
+  inTouch (): void {
+    this.#change?.inTouch()
+  }
+
+  /** Drops the moving values that their new owners have received, once nobody asks for them here. */
+  dropDelivered (): void {
+    this.sweep()
+    this.#clearList(DELIVERED)
+  }
+
+  /**
+   * Drops all moving values, once the ring has been stable for so long that nobody will fetch them.
+   * @param holdsReplica - whether this member should have the replica of a key; other replicas are dropped too
+   */
+  endTakeOver (holdsReplica: (key: string) => boolean): void {
+    const table = this.#table
+    this.sweep()
+    this.#change = undefined
+    for (let slot = FIRST_SLOT; slot < table.lease.length; slot++) {
+      const role = table.roleOf(slot)
+      if (role === 'moving' || (role === 'replica' && !holdsReplica(table.keyOf(slot)))) table.delete(slot)
+    }
+  }
+
+  /** See {@link Snapshot.of}. It ignores the read fence: a sender names the removals that it knows. */
+  snapshot (now: number, select: Selection, maxCost = Infinity): Snapshot {
+    this.sweep()
+    return Snapshot.of(this.#table, now, select, maxCost)
+  }
+
+  /** A snapshot of the owned and moving values of some keys, in the order given. */
+  snapshotOf (keys: Iterable<string>): Snapshot {
+    const table = this.#table
+    const slots = Array.from(keys, key => this.#slotOf(key))
+    return new Snapshot(
+      table,
+      slots.filter(slot => slot !== NONE && (table.list[slot] as number) <= DELIVERED).reverse()
+    )
+  }
+
+  /** Forgets which values were sent; see {@link Snapshot.markSent}. */
+  clearSent (): void {
+    this.#table.isSent.fill(0)
+  }
+
+  // ---- figures ----
+
+  /** The number of entries of all roles. */
+  get size (): number {
+    return this.#table.size
+  }
+
+  /** The number of entries with a role. Moving values count until they are delivered. */
+  count (role: Role): number {
+    this.sweep()
+    const { itemsIn, moving } = this.#table
+    if (role === 'owned') return this.#eviction.mainItems - moving
+    return role === 'moving'
+      ? moving
+      : (itemsIn[role === 'copy' ? COPY : role === 'replica' ? REPLICA : FALLBACK] as number)
+  }
+
+  stats (): Pick<GroupStats, 'evictions' | 'items' | 'bytes' | `${'hot' | 'second'}${'Items' | 'Bytes'}`> {
+    this.sweep()
+    const eviction = this.#eviction
+    return {
+      evictions: eviction.count,
+      items: eviction.mainItems,
+      bytes: eviction.mainBytes,
+      hotItems: this.count('copy') + this.count('fallback'),
+      hotBytes: eviction.hotBytes,
+      secondItems: this.count('replica'),
+      secondBytes: this.#table.bytesIn[REPLICA] as number
+    }
+  }
+
+  /** The most bytes that this group can hold. */
+  get capacity (): number {
+    return this.#eviction.capacity
+  }
+
+  /** This group's part of the process's limit, in proportion to what it holds now, and at most its own limit. */
+  get share (): number {
+    const { maxBytes, bytes } = this.#node
+    return Math.min(this.#settings.maxBytes, maxBytes * Math.max(1, this.#table.bytes) / Math.max(1, bytes))
+  }
+
+  get isFull (): boolean {
+    return !this.#eviction.hasRoom(0, NEARLY_FULL)
+  }
+
+  /** See {@link keysPage}. */
+  keysFrom (from: number, prefix: string): OwnedKeys {
+    this.sweep()
+    return keysPage(this.#table, from, prefix, this.#clock.now())
+  }
+
+  /** The largest values that this member owns, and a sample of about `sample` of them. */
+  survey (largest: number, sample: number): Survey {
+    this.sweep()
+    return survey(this.#table, largest, Math.max(1, Math.floor(this.#eviction.mainItems / sample)))
+  }
+}

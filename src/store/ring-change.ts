@@ -1,0 +1,124 @@
+// Applies one change of the ring to a group's entries. The change itself does nothing per entry: an entry gets its new
+// role when it is next looked up, or when the sweep reaches it, which works in slices between gets. The sweep ends
+// before the next change begins, so no entry ever skips a ring.
+//
+// The delay is safe. Removals reach an entry whatever its role, and no entry is served or sent before its role is
+// settled. A contact that has ended meanwhile counts as ended, and the time for new contacts runs from the change.
+
+import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from './entry-table.js'
+import { MovingLease, NOBODY } from './lease.js'
+import type { Clock, Timer } from '../util/clock.js'
+import type { Eviction } from './eviction.js'
+import type { Change, Fate, Lease, NewRing } from './lease.js'
+
+/** Slots that the sweep visits in one go: about a millisecond. */
+const SLICE = 16_384
+
+export class RingChange<V> {
+  readonly #change: Change
+  readonly #eviction: Eviction<V>
+  readonly #clock: Clock
+  readonly #onOwned: ((key: string) => void) | undefined
+  /** Values with the same lease and the same new owner share one fate. By lease, then by owner. */
+  readonly #fates = new Map<Lease | undefined, Map<string, Fate>>()
+  /** The leases of values that became this member's own only to move on, by new owner. */
+  readonly #passing = new Map<string, Lease>()
+  /**
+   * The sweep has visited the slots from this one on. It goes downwards: a predecessor sends its hottest values first,
+   * so those end up as the most recently used.
+   */
+  #sweptFrom: number
+  #timer: Timer | undefined
+
+  /** @param onOwned - called for each value of another member that becomes this member's own */
+  constructor (ring: NewRing, eviction: Eviction<V>, clock: Clock, onOwned?: (key: string) => void) {
+    const { table } = eviction
+    this.#change = { ring, at: clock.now() }
+    this.#eviction = eviction
+    this.#clock = clock
+    this.#onOwned = onOwned
+    table.ringEpoch ^= 1
+    this.#sweptFrom = table.end
+    this.#schedule()
+  }
+
+  /** Whether some entries may not have their new role yet. */
+  get isPending (): boolean {
+    return this.#sweptFrom > FIRST_SLOT
+  }
+
+  #schedule (): void {
+    if (!this.isPending) return
+    this.#timer = this.#clock.setTimeout(() => {
+      this.sweep(SLICE)
+      this.#schedule()
+    }, 0)
+  }
+
+  /** Settles the next `count` slots, by default all that are left. */
+  sweep (count = Infinity): void {
+    if (!this.isPending) return
+    this.#clock.clearTimeout(this.#timer)
+    const now = this.#clock.now()
+    const end = Math.max(FIRST_SLOT, this.#sweptFrom - count)
+    while (this.#sweptFrom > end) this.settle(--this.#sweptFrom, now)
+  }
+
+  /** Gives the entry in a slot, if there is one, the role that follows from the new ring. It may be deleted. */
+  settle (slot: number, now: number): void {
+    const eviction = this.#eviction
+    const { table } = eviction
+    const list = table.list[slot] as number
+    if (list === NONE || table.epoch[slot] === table.ringEpoch) return
+    table.epoch[slot] = table.ringEpoch
+    const { ring } = this.#change
+    const lease = table.lease[slot]
+    const hash = table.hash[slot] as number
+    const owner = ring.ownerAt(hash) ?? NOBODY
+    if (owner === (lease?.peer ?? ring.self)) return
+    const fate = this.#fateOf(lease, owner, now)
+    if (typeof fate === 'object') {
+      table.move(slot, list, fate)
+      return
+    }
+    if (fate === 'gone' || now >= (table.freshUntil[slot] as number)) {
+      eviction.delete(slot)
+      return
+    }
+    if (list === REPLICA && table.find(hash, false) !== NONE) {
+      // the replica replaces a copy of the same key, since it knows the value's age and whole ttl
+      const served = table.find(hash, false, table.keyOf(slot))
+      if (served !== NONE) eviction.delete(served)
+    }
+    // whoever has received the value so far is not its next owner
+    table.isSent[slot] = 0
+    const next = owner === ring.self ? undefined : this.#passingTo(owner)
+    table.move(slot, list === PROVEN ? PROVEN : NEW, next)
+    if (next === undefined) this.#onOwned?.(table.keyOf(slot))
+  }
+
+  #passingTo (owner: string): Lease {
+    let lease = this.#passing.get(owner)
+    if (lease === undefined) this.#passing.set(owner, lease = new MovingLease(owner, this.#change))
+    return lease
+  }
+
+  #fateOf (lease: Lease | undefined, owner: string, now: number): Fate {
+    let fates = this.#fates.get(lease)
+    if (fates === undefined) this.#fates.set(lease, fates = new Map<string, Fate>())
+    let fate = fates.get(owner)
+    if (fate === undefined) {
+      fates.set(owner, fate = lease?.fate(owner, this.#change, now) ?? new MovingLease(owner, this.#change, true))
+    }
+    return fate
+  }
+
+  /** Has the leases that this change made pick up the contacts with their new owners. */
+  inTouch (): void {
+    this.sweep()
+    const now = this.#clock.now()
+    for (const fates of [this.#passing, ...this.#fates.values()]) {
+      for (const fate of fates.values()) if (typeof fate === 'object') fate.isRunning(now)
+    }
+  }
+}

@@ -1,0 +1,109 @@
+// Decodes the values of one group, and decides which decoded values are kept with their entries.
+
+import { MAX_PACKED_BYTES } from './arena.js'
+import { onlyReads } from './codec/built-in.js'
+import { DecodedValue } from './decoded-value.js'
+import { PROVEN } from './entry-table.js'
+import { HOT_SHARE } from './eviction.js'
+import type { Codec } from '../api/types/group.js'
+import type { Clone } from './decoded-value.js'
+import type { EntryTable } from './entry-table.js'
+import type { Eviction } from './eviction.js'
+import type { NodeMemory } from './node-memory.js'
+
+/**
+ * The decoded value of a first read is kept while the cache is less full than this fraction, and keeps fewer than this
+ * many. Most values are never read again, and a dropped one leaves garbage of several times its size.
+ */
+const KEEP_FIRST_READ = { fraction: 0.5, count: 65_536 }
+
+export class ValueDecoder<V> {
+  readonly #codec: Codec<V>
+  readonly #clone: Clone
+  readonly #eviction: Eviction<V>
+  readonly #table: EntryTable<V>
+  readonly #node: NodeMemory
+
+  /** Drops the values that were decoded with other settings. */
+  constructor (codec: Codec<V>, clone: Clone, eviction: Eviction<V>, node: NodeMemory) {
+    this.#codec = codec
+    this.#clone = clone
+    this.#eviction = eviction
+    this.#table = eviction.table
+    this.#node = node
+    for (const { slot } of [...this.#table.kept]) this.#table.dropDecoded(slot)
+  }
+
+  /** Decodes a value that is not stored, for one caller. @throws what the codec throws */
+  decode (bytes: Uint8Array): V {
+    if (this.#clone === true) return this.#codec.decode(new Uint8Array(bytes))
+    // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
+    // loaded the value
+    const plain = bytes instanceof Buffer ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
+    return new DecodedValue(this.#codec.decode(plain), this.#clone, plain).read()
+  }
+
+  /**
+   * The value of an entry, for one caller. Counts as a use.
+   * @throws what the codec throws. The entry is then deleted
+   */
+  read (key: string, slot: number): V {
+    const table = this.#table
+    const usedAt = table.usedAt[slot] as number
+    this.#eviction.use(slot)
+    const kept = table.decoded[slot]
+    if (kept === undefined || kept.isDetached) return this.#decodeAndKeep(key, slot, usedAt)
+    kept.readAt = this.#node.time
+    return kept.read()
+  }
+
+  /** @param usedAt - {@link NodeMemory.time} of the use before this one */
+  #decodeAndKeep (key: string, slot: number, usedAt: number): V {
+    const table = this.#table
+    const codec = this.#codec
+    const clone = this.#clone
+    const view = table.view(slot)
+    const id = table.idOf(slot)
+    // any other codec may return views of the bytes
+    const bytes = onlyReads(codec) || (clone !== true && view.length > MAX_PACKED_BYTES) ? view : view.slice()
+    table.dropDecoded(slot)
+    let value
+    try {
+      value = codec.decode(bytes)
+    } catch (err) {
+      if (table.slotOf(id) === slot) table.delete(slot)
+      throw err
+    }
+    if (clone === true) return value
+    const decoded = new DecodedValue(value, clone, bytes)
+    // the user's codec may have used the cache
+    const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
+    if (isUnchanged && this.#makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, key, decoded)
+    return decoded.read()
+  }
+
+  /**
+   * In a full cache, a decoded value takes the room of values that would have to be loaded again. So there it is kept
+   * only if its reads follow each other closely, and never if it would evict nearly everything else.
+   *
+   * @returns whether it is to be kept
+   */
+  #makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
+    const table = this.#table
+    const eviction = this.#eviction
+    const { cost } = decoded
+    if (cost === Infinity) return false
+    if (table.isRead[slot] === 0) {
+      table.isRead[slot] = 1
+      return table.kept.length < KEEP_FIRST_READ.count && eviction.hasRoom(cost, KEEP_FIRST_READ.fraction)
+    }
+    decoded.readAt = this.#node.time
+    if (eviction.hasRoom(cost)) return true
+    const { mainBytes, capacity } = eviction
+    const room = (table.list[slot] as number) <= PROVEN
+      ? capacity * (1 - HOT_SHARE)
+      : Math.max(capacity - mainBytes, mainBytes * HOT_SHARE)
+    return eviction.isRecent(usedAt) && cost + (table.cost[slot] as number) <= room &&
+      eviction.makeRoom(cost, 'any', slot)
+  }
+}
