@@ -3,11 +3,11 @@
 
 import { Coherence } from '../invalidation/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../api/errors.js'
-import { Answerers, servedBy } from '../rpc/responder.js'
+import { Answerers } from '../rpc/answerers.js'
 import { Network } from '../rpc/network.js'
 import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
-import { areClientOnly } from './membership/member-record.js'
-import { handleReads } from '../read/handlers.js'
+import { areClientOnly, isLegacy } from './membership/member-record.js'
+import { handleReads, servePerKey } from '../read/handlers.js'
 import { handleTransfers } from '../transfer/handlers.js'
 import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './name-check.js'
@@ -95,9 +95,11 @@ export class RingCore {
       }
     })
     const { view } = this.roster
-    const answerers = new Answerers(
-      servedBy(groups, (member, group) => { view.askedBy(member, group) })
-    )
+    const answerers = new Answerers(request => {
+      const group = this.#group(request.group)
+      view.askedBy(request.peer, request.group)
+      servePerKey(group, request)
+    })
     this.network = new Network({
       ...init.network,
       clock,
@@ -105,6 +107,7 @@ export class RingCore {
       // a member that this node cannot connect to can neither relay, nor say whether it hears another one
       others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
       isWelcome: id => !this.roster.isExcluded(id),
+      isLegacy: id => isLegacy(init.membership().all().find(record => record.id === id) ?? {}),
       observer: init.observer,
       answers: answerers,
       onPeer: id => this.coherence.onPeer(id)
@@ -119,7 +122,7 @@ export class RingCore {
       strangers: () => init.membership().strangers ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
-      hasOldMembers: () => init.membership().all().some(({ lease, state }) => lease === undefined && state !== 'left'),
+      hasOldMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
       ownedLately: (keys, group) => this.roster.past.owned(keys, group),
       clock,
       random,

@@ -18,7 +18,7 @@ import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '..
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
-import type { Answerers } from '../rpc/responder.js'
+import type { Answerers } from '../rpc/answerers.js'
 import type { Others } from '../rpc/port.js'
 import type { CoordinatorInit } from './coordinator.js'
 import type { InvalidatedGroup, Ring } from './ports.js'

@@ -75,10 +75,10 @@ const GAUGES = {
 
 /** The kinds of requests that are reported to {@link Observer}. */
 const REQUESTS = [
-  'get',
-  'moved',
-  'look',
-  ...new Set(Object.values(messages).flatMap(each => (typeof each === 'object' && 'name' in each ? [each.name] : [])))
+  ...new Set([
+    ...['get', 'get_many', 'moved', 'take_many', 'look'],
+    ...Object.values(messages).flatMap(each => (typeof each === 'object' && 'name' in each ? [each.name] : []))
+  ])
 ]
 /** Seconds. */
 const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]

@@ -30,18 +30,25 @@ export interface LoadTrace {
 /** The W3C trace context that travels with a request. A context of more than 1,024 bytes is not sent. */
 export interface Carrier { traceparent?: string, tracestate?: string }
 
-/** A request for a value, at the member that asks. */
+/** A request for values, at the member that asks. */
 export interface RpcTrace {
   /** The id of the member that is asked. */
   readonly peer: string
   readonly group: string
+  /** The first key. */
   readonly key: string
+  /** All keys, if there are several. */
+  readonly keys?: readonly string[]
   readonly ask: string
   /** Subscribers to `start` fill this in. */
   readonly carrier: Carrier
 }
 
-/** A request for a value, at the member that is asked. `carrier` holds the context that came with it. */
+export function traceOf (peer: string, group: string, keys: readonly string[], ask: string, carrier = {}): RpcTrace {
+  return { peer, group, key: keys[0] as string, ...(keys.length > 1 && { keys }), ask, carrier }
+}
+
+/** A request for values, at the member that is asked. `carrier` holds the context that came with it. */
 export type ServeTrace = RpcTrace
 
 /** A removal or a `set`, which applies to all members. */

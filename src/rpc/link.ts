@@ -11,19 +11,13 @@ import { sendShortly } from '../transport/short-cut.js'
 import { saveWindowUpdates } from '../transport/yamux.js'
 import { Requester } from './requester.js'
 import type { Clock } from '../util/clock.js'
-import type { Observer } from '../observability/tracing.js'
 import type { Way, Ways } from './ways.js'
-import type { Rooms } from './wire/rooms.js'
 import type { Logger, PeerId } from '@libp2p/interface'
+import type { RequesterSettings } from './requester.js'
 
 /** What the links to all peers have in common. */
-export interface LinkSettings {
-  /** Milliseconds that a peer may stay silent with a request open, and for which it is then not asked. */
-  timeout: number
+export interface LinkSettings extends RequesterSettings {
   ways: Pick<Ways, 'open'>
-  clock: Clock
-  observer?: Observer | undefined
-  rooms: Rooms
   log: Logger
   readonly isStarted: boolean
 }
@@ -272,26 +266,20 @@ export class Link {
   }
 
   #requesterOn ({ stream, via }: Way): Requester {
-    const { clock, timeout, observer, rooms, log } = this.#settings
-    const peer = this.#peer.toString()
     const requester: Requester = new Requester({
       stream,
-      peer,
-      clock,
-      timeout,
-      observer,
-      rooms,
+      peer: this.#peer,
       onSilence: () => { if (via === undefined) this.#events.onSilent() },
       onClose: err => {
-        log('stream to %s closed - %e', peer, err)
+        this.#settings.log('stream to %p closed - %e', this.#peer, err)
         const isCurrent = this.open === requester
         if (isCurrent) this.open = this.via = undefined
-        this.#events.onEnd(err, requester.contactAt)
+        this.#events.onEnd(err, requester.contact.provenAt)
         // a peer that was silent for so long will not answer on another stream either, unless it was the member in the
         // middle that was silent
         if (isCurrent && via === undefined && err.name === 'TimeoutError') this.#events.onSilence(err)
       }
-    })
+    }, this.#settings)
     return requester
   }
 }

@@ -3,38 +3,34 @@
 import { afterPromises, nextRound, rightAfter } from '../util/clock.js'
 import { hasCopiedAll } from '../transport/short-cut.js'
 import { FrameWriter } from './wire/frame-writer.js'
-import type { Room } from './wire/rooms.js'
 import type { Stream } from '@libp2p/interface'
+import type { ByteBudget } from './wire/byte-budget.js'
 
-export interface OutboxInit {
-  /** Room for large values, shared by all streams of the node. */
-  room?: Room | undefined
+/** What an outbox reports to the end of the stream that it belongs to. */
+export interface OutboxOwner {
   /** The stream cannot be written to any more. */
-  onFailure: (err: Error) => void
+  close (err: Error): void
   /** What was written has been handed to the transport. */
-  onSent?: () => void
+  onSent? (): void
   /** Some of what had to wait was sent. */
-  onDrained?: () => void
+  onDrained? (): void
 }
 
 export class Outbox {
   readonly frames: FrameWriter
   readonly #stream: Stream
-  readonly #onFailure: (err: Error) => void
-  readonly #onSent: () => void
-  readonly #onDrained: () => void
-  /** Frames written since the last flush. */
+  readonly #owner: OutboxOwner
+  /** Requests written since the last flush. */
   #written = 0
   #isScheduled = false
   #isBlocked = false
   #isContinued = false
 
-  constructor (stream: Stream, { room, onFailure, onSent = () => {}, onDrained = () => {} }: OutboxInit) {
-    this.frames = new FrameWriter(room)
+  /** @param budget - for large values; shared by all streams of the node */
+  constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget) {
+    this.frames = new FrameWriter(budget)
     this.#stream = stream
-    this.#onFailure = onFailure
-    this.#onSent = onSent
-    this.#onDrained = onDrained
+    this.#owner = owner
     // the stream sends its own buffer in a microtask; our frames must come after that
     stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
   }
@@ -46,11 +42,11 @@ export class Outbox {
     return this.frames.byteLength + this.#stream.writeBufferLength
   }
 
-  /** To be called after each frame written: sends when this tick's work is done, or when `most` frames wait. */
+  /** To be called after each request: sends when this tick's work is done, or when `most` requests wait. */
   flushSoon (most = Infinity): void {
     if (this.#isBlocked) return
     if (++this.#written >= most) this.flush()
-    else this.#schedule(rightAfter)
+    else if (!this.#isScheduled) this.#schedule(rightAfter)
   }
 
   /**
@@ -58,11 +54,10 @@ export class Outbox {
    * promises, and their answers leave in one send.
    */
   flushSettled (): void {
-    if (!this.#isBlocked) this.#schedule(afterPromises)
+    if (!this.#isScheduled) this.#schedule(afterPromises)
   }
 
   #schedule (later: (task: () => void) => void): void {
-    if (this.#isScheduled) return
     this.#isScheduled = true
     later(this.#flushScheduled)
   }
@@ -75,21 +70,16 @@ export class Outbox {
   /** Sends what was written, unless the stream has to drain first. */
   flush (): void {
     this.#written = 0
-    if (this.#isBlocked || this.frames.byteLength + this.frames.longBytes === 0) return
+    if (this.#isBlocked || this.frames.byteLength + this.frames.long.byteLength === 0) return
     try {
       // 'drain' comes in a later tick than the send that asked for it
       this.#isBlocked = !this.#stream.send(this.frames.take())
       if (hasCopiedAll(this.#stream)) this.frames.rewind()
-      this.#onSent()
-      if (this.frames.longBytes > 0) this.#flushLater()
+      this.#owner.onSent?.()
+      if (this.frames.long.byteLength > 0) this.#flushLater()
     } catch (err) {
-      this.#onFailure(err as Error)
+      this.#owner.close(err as Error)
     }
-  }
-
-  /** Nothing is sent any more. */
-  close (): void {
-    this.frames.close()
   }
 
   /** Sends the next part of a large value in the next round of the event loop, so that other work gets a turn. */
@@ -107,6 +97,6 @@ export class Outbox {
       this.#isBlocked = false
       this.flush()
     }
-    this.#onDrained()
+    this.#owner.onDrained?.()
   }
 }

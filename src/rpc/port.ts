@@ -40,6 +40,13 @@ export interface Other {
   readonly isGone: boolean
   /** The most tags of a value that the peer is known to accept. */
   readonly maxTags: number
+  /** The peer runs version 0.1: by the protocol of a direct stream, or else by its member record. */
+  readonly isLegacy: boolean
+  /**
+   * Asks for the values of 1 to MAX_PENDING_REQUESTS keys. Keys that lose their stream are sent once more. `receiver`
+   * may be called before this returns.
+   */
+  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): CancellableGet
   /** Asks for a value without creating a promise. `receiver` may be called before this returns. */
   ask (group: string, key: string, ask: Ask, receiver: Receiver): void
   /**
@@ -77,6 +84,34 @@ export interface Other {
   endStreams (reason: Error): void
 }
 
+export interface CancellableGet {
+  /** Tells the peer that nobody waits for a key any more. The receiver hears nothing more of that key. */
+  cancel (index: number, reason: Error): void
+}
+
+/** Takes the results of a get. For each key either `answered` or `failed` is called. No method may throw. */
+export interface GetReceiver {
+  /**
+   * @param value - undefined = a miss. Its bytes are a view of the received chunk: never overwritten, but not aligned,
+   * and whoever keeps them keeps the chunk
+   */
+  answered (index: number, value: Value | undefined): void
+  /** If the whole request fails, each open key gets the same error. */
+  failed (index: number, err: Error): void
+  /** Called after each run of results, in the same tick: usually once for each received chunk. */
+  flush (): void
+  /** The values are loaded together with others that are wanted in this tick: their requests are sent together. */
+  readonly isOneOfMany?: boolean
+  /** Only this peer can supply the values: ask even if the network loses large packets. A small value still arrives. */
+  readonly isOnlyThere?: boolean
+  /**
+   * How long the peer may be silent before the get goes elsewhere; see watchdog.ts. 'briefly' if the get has already
+   * waited for another member in vain.
+   * @default until the peer is given up
+   */
+  readonly waits?: 'briefly' | 'long' | undefined
+}
+
 /**
  * The caller that waits for a value. When it aborts, the peer is told that nobody waits any more. Either `answered` or
  * `failed` is called, and must not throw.
@@ -105,8 +140,8 @@ export interface RequestOptions {
 export interface FetchOptions extends RequestOptions {
   /** The caller that wants the value. When it aborts, the peer is told that nobody wants the value any more. */
   caller?: Abortable | undefined
-  /** See {@link Receiver.waits}. @default 'briefly' with a `timeout` */
-  waits?: Receiver['waits']
+  /** See {@link GetReceiver.waits}. @default 'briefly' with a `timeout` */
+  waits?: GetReceiver['waits']
 }
 
 export interface CallOptions extends RequestOptions {

@@ -7,7 +7,7 @@
 import { rightAfter, within } from '../util/clock.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../api/errors.js'
 import { parsePeerId } from './addresses.js'
-import { BackPressure } from './fair-turns.js'
+import { BackPressure } from './back-pressure.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
@@ -143,7 +143,7 @@ function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
   to.addEventListener('drain', () => {
     rightAfter(() => {
       isFull = false
-      pressure.readOn()
+      pressure.resumeIfAble()
     })
   })
   for (const event of ['remoteCloseWrite', 'close'] as const) {

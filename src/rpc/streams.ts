@@ -6,7 +6,7 @@ import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
 import { ConnectionLostError } from '../api/errors.js'
-import { BackPressure } from './fair-turns.js'
+import { BackPressure } from './back-pressure.js'
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
@@ -58,7 +58,7 @@ function chunksOf (stream: Stream, maxWaiting: number): AsyncGenerator<Uint8Arra
       const next = waiting.shift()
       if (next !== undefined) {
         bytes -= next.byteLength
-        pressure.readOn()
+        pressure.resumeIfAble()
         yield next
       } else if (isOver) {
         if (failure !== undefined) throw failure

@@ -3,7 +3,7 @@
 import { COPY, ESTABLISHED, GIVE, HEIR, HELD, SUCCEED } from '../rpc/messages/transfer.js'
 import type { View } from '../cluster/view.js'
 import type { CacheGroup } from '../read/cache-group.js'
-import type { Answerers } from '../rpc/responder.js'
+import type { Answerers } from '../rpc/answerers.js'
 import type { Keeper } from './keeper.js'
 import type { Succession } from './succession.js'
 

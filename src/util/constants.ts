@@ -42,6 +42,11 @@ export const STAND_IN_TTL = 5_000
 export const DEFAULT_LOAD_TIMEOUT = 30_000
 /** How long a goodbye may hold up a stop. */
 export const LEAVE_TIMEOUT = 1_000
+/**
+ * Values up to this length lie in memory that is reused, so a frame copies them. Longer ones have their own buffers,
+ * which never change, and are sent from there.
+ */
+export const MAX_PACKED_BYTES = 16 * 1024
 /** The largest encoded value. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 /** Keys that a loader for many is given at a time: databases take some thousand parameters in a query. */

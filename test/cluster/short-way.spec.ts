@@ -13,7 +13,7 @@ import { Registry } from 'prom-client'
 import { bytes as asBytes, groupcache } from '../../src/index.js'
 import { listenShortly, sendShortly, shortenWay } from '../../src/transport/short-cut.js'
 import { Outbox } from '../../src/rpc/outbox.js'
-import { FrameReader } from '../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from '../support/frame-sink.js'
 import { HEAD_BYTES, idOf } from '../../src/rpc/wire/frames.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { seeded } from '../support/seeds.js'
@@ -208,7 +208,7 @@ describe('a message of a stream', () => {
 
   it('has the next frames written where those lay that have left', async () => {
     const { near } = await open(true)
-    const outbox = new Outbox(near, { onFailure: err => { throw err } })
+    const outbox = new Outbox(near, { close: err => { throw err } })
     const places = new Set<number>()
     const send = near.send.bind(near)
     near.send = data => {
@@ -289,9 +289,9 @@ describe('a message of a stream', () => {
         const { near, far } = await open(farTakesIt)
         await once(far, 'message')
         const isRight: boolean[] = []
-        const reader = new FrameReader(frame => { isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0) })
-        listenShortly(far, ({ data }) => { reader.pushAll(data) })
-        const outbox = new Outbox(near, { onFailure: err => { throw err } })
+        const reader = new FrameSink(frame => { isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0) })
+        listenShortly(far, ({ data }) => { reader.push(data) })
+        const outbox = new Outbox(near, { close: err => { throw err } })
         // more than the window of the stream has room for
         for (let id = 0; id < 100; id++) {
           outbox.frames.frame(FRAME_TYPE, id, part(id, 10_000))

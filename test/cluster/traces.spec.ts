@@ -2,7 +2,8 @@
 
 import { trace } from '@opentelemetry/api'
 import { expect } from 'chai'
-import { ValueRequest } from '../../src/rpc/requester.js'
+import { Cancellation } from '../../src/util/abort-signal.js'
+import { getOn } from '../support/get-on.js'
 import { startAskingEnd } from '../support/asking-end.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { keyOwnedBy } from '../support/nodes.js'
@@ -142,13 +143,11 @@ describe('traces', () => {
   })
 
   it('end for a request whose caller left before there was a stream for it', async () => {
-    const [a] = await pair({ load: key => key })
     begin()
-    const told: string[] = []
-    const requester = { whenAborted: (callback: (reason: Error) => void) => { callback(new Error('it has left')) }, answered: () => {}, failed: (err: unknown) => { told.push(String(err)) } }
-    const stream = startAskingEnd()
-    stream.requester.ask(new ValueRequest({ peer: a.owner('k').peerId, group: 'g', key: 'k', ask: 'get', receiver: requester, onLost: () => { told.push('lost') } }))
-    expect([told, finished('groupcache.rpc').map(({ error }) => error)]).to.deep.equal([['Error: it has left'], ['Error']])
+    const caller = new Cancellation()
+    caller.abort(new Error('it has left'))
+    const { message } = await rejection(getOn(startAskingEnd().requester, 'g', 'k', 'get', caller))
+    expect([message, finished('groupcache.rpc').map(({ error }) => error)]).to.deep.equal(['it has left', ['Error']])
   })
 
   it('end when they are ended', async () => {

@@ -1,6 +1,6 @@
 // Targets that break what has to hold, one each: whatever the fuzzer is there to find, it has to find in these.
 
-import { FieldReader } from '../../src/rpc/wire/frames.js'
+import { FieldReader } from '../../src/rpc/wire/field-reader.js'
 import { framesTarget } from './targets/frames.js'
 import { allocatedBy } from './memory.js'
 import { VIOLATION, must, tried } from './target.js'

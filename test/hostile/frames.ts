@@ -11,7 +11,7 @@ export function bytesOf (write: (frames: FrameWriter) => void): Uint8Array {
   const frames = new FrameWriter()
   write(frames)
   const taken: Uint8Array[] = []
-  while (frames.byteLength + frames.longBytes > 0) taken.push(frames.take().subarray())
+  while (frames.byteLength + frames.long.byteLength > 0) taken.push(frames.take().subarray())
   return Buffer.concat(taken)
 }
 

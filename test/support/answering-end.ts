@@ -2,17 +2,21 @@
 
 import { ProtocolViolationError } from '../../src/api/errors.js'
 import { FairTurns } from '../../src/rpc/fair-turns.js'
-import { Lane } from '../../src/rpc/lane.js'
-import { Answerers, Responder } from '../../src/rpc/responder.js'
+import { RequestQuota } from '../../src/rpc/request-quota.js'
+import { Answerers } from '../../src/rpc/answerers.js'
+import { Responder } from '../../src/rpc/responder.js'
 import { CATCH_UP, FORGET, REMOVE, SET } from '../../src/rpc/messages/invalidation.js'
 import { PROBE } from '../../src/rpc/messages/cluster.js'
+import { Cancellation } from '../../src/util/abort-signal.js'
 import { plain } from './asking-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
 import type { Probed } from '../../src/rpc/messages/cluster.js'
-import type { GetHandler } from '../../src/rpc/responder.js'
+import type { GetHandler } from '../../src/rpc/served-get.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../../src/rpc/wire/removal.js'
+import type { Abortable } from '../../src/util/abort-signal.js'
+import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { FakeLog } from './fake-log.js'
 
 export interface AnsweringEnd {
@@ -27,9 +31,30 @@ export interface AnsweringEnd {
   caughtUp: () => Promise<void>
 }
 
+/** Answers one key of a GET. @param caller - aborts when the key is cancelled */
+export type KeyHandler = (peer: string, group: string, key: string, ask: Ask, caller: Abortable) => Value | undefined | Promise<Value | undefined>
+
+export function perKey (handle: KeyHandler): GetHandler {
+  return request => {
+    const { peer, group, keys, ask } = request
+    const callers = keys.map(() => new Cancellation())
+    request.onCancel = (index, reason) => { callers[index]?.abort(reason) }
+    for (const [index, key] of keys.entries()) {
+      const fail = (err: unknown): void => { request.fail(index, err) }
+      try {
+        const value = handle(peer, group, key, ask, callers[index] as Cancellation)
+        if (value instanceof Promise) value.then(later => { request.answer(index, later) }, fail)
+        else request.answer(index, value)
+      } catch (err) {
+        fail(err)
+      }
+    }
+  }
+}
+
 /** What a member does when it is asked. */
 export interface Handlers {
-  get: GetHandler
+  get: KeyHandler
   remove: (peer: string, ticket: Ticket, removal: Removal, hop: Hop) => Promise<number>
   forget: (peer: string, ticket: Ticket, removal: Removal) => void | Promise<void>
   set: (peer: string, ticket: Ticket, replacement: Replacement, hop: Hop) => Promise<number>
@@ -48,7 +73,7 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
     probe: () => Promise.resolve('answers'),
     ...handlers
   }
-  return new Answerers(get)
+  return new Answerers(perKey(get))
     .on(REMOVE, (peer, { ticket, removal, hop }) => remove(peer, ticket, removal, hop))
     .on(FORGET, (peer, { ticket, removal }) => forget(peer, ticket, removal))
     .on(SET, (peer, { ticket, replacement, hop }) => set(peer, ticket, replacement, hop))
@@ -64,16 +89,13 @@ export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, 
   const responder = new Responder({
     stream: stream.stream,
     peer: 'far',
-    lanes: { requests: new Lane(), removals: new Lane() },
-    answers,
-    clock,
-    turns,
+    quotas: { requests: new RequestQuota(), removals: new RequestQuota() },
     ...(ready === undefined ? {} : { ready }),
     onClose: reason => {
       closed++
       if (reason instanceof ProtocolViolationError) log.error('%s', reason.message)
     }
-  })
+  }, { answers, clock, turns })
   const caughtUp = async (): Promise<void> => {
     while (turns.waiting > 0) await new Promise(resolve => { setImmediate(resolve) })
   }

@@ -1,5 +1,6 @@
 // A requester on a stream and a clock of the test's own.
 
+import { peerIdFromString } from '@libp2p/peer-id'
 import { Requester } from '../../src/rpc/requester.js'
 import { FakeClock } from './fake-clock.js'
 import { FakeStream } from './fake-stream.js'
@@ -7,7 +8,7 @@ import type { Value } from '../../src/rpc/wire/ask.js'
 
 /** Milliseconds that the peer may be silent. */
 export const TIMEOUT = 1_000
-export const PEER = 'peer'
+export const PEER = '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'
 
 export interface AskingEnd {
   stream: FakeStream
@@ -15,17 +16,24 @@ export interface AskingEnd {
   requester: Requester
   /** Why the requester closed, once it has. */
   closed: Error[]
+  /** When it has reported that the peer is silent. */
+  silences: number[]
 }
 
-export function startAskingEnd (timeout = TIMEOUT): AskingEnd {
-  const stream = new FakeStream()
+export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream(), checksSilence = false): AskingEnd {
   const clock = new FakeClock()
   const closed: Error[] = []
-  const requester = new Requester({ stream: stream.stream, peer: PEER, clock, timeout, onClose: err => { closed.push(err) } })
-  return { stream, clock, requester, closed }
+  const silences: number[] = []
+  const requester = new Requester({ stream: stream.stream, peer: peerIdFromString(PEER), onClose: err => { closed.push(err) }, onSilence: checksSilence ? () => { silences.push(clock.now()) } : undefined }, { clock, timeout })
+  return { stream, clock, requester, closed, silences }
 }
 
 /** A value of these bytes with nothing special about it. */
 export function plain (bytes: Uint8Array, ttl = Infinity): Value {
   return { bytes, ttl, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }
+}
+
+/** What of a value has travelled. */
+export function withoutLease ({ lease: _lease, ...value }: Value): Value {
+  return value
 }

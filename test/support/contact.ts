@@ -13,16 +13,16 @@ import type { AskingEnd } from './asking-end.js'
 
 /** As by default, the peer may be silent for longer than a lease. */
 export const startPatiently = (timeout = 2 * LEASE): AskingEnd => startAskingEnd(timeout)
-/** The peer answers a get with a miss. */
-export const miss = (end: AskingEnd, id: number): void => { end.stream.receive(written(frames => { frames.bare(FrameType.miss, id) })) }
+/** The peer answers its nth request, a get, with a miss. */
+export const miss = (end: AskingEnd, nth: number): void => { end.stream.receive(written(frames => { frames.frame(FrameType.miss, end.stream.idOf(nth)) })) }
 /** The ids of the pings that were sent. */
 export const pings = ({ stream }: AskingEnd): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
 
 /** A get that was answered as soon as it was asked. */
-export async function answered (end: AskingEnd, id: number): Promise<Value> {
+export async function answered (end: AskingEnd, nth: number): Promise<Value> {
   const answer = getOn(end.requester, 'g', 'k', 'get')
   await settled()
-  end.stream.receive(written(frames => { frames.value(id, { ...plain(Uint8Array.of(1)), mayKeep: true }) }))
+  end.stream.receive(written(frames => { frames.value(end.stream.idOf(nth), { ...plain(Uint8Array.of(1)), mayKeep: true }) }))
   return await answer as Value
 }
 
@@ -30,8 +30,9 @@ export async function answered (end: AskingEnd, id: number): Promise<Value> {
 export async function advanceAnswering (end: AskingEnd, ms: number, seen = new Set<number>()): Promise<void> {
   for (let left = ms; left > 0; left -= 50) {
     await end.clock.advance(Math.min(50, left))
-    for (const id of pings(end).filter(id => !seen.has(id))) {
-      seen.add(id)
+    for (const [nth, id] of pings(end).entries()) {
+      if (seen.has(nth)) continue
+      seen.add(nth)
       end.stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
     }
   }

@@ -2,9 +2,9 @@
 
 import { StreamAbortEvent, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
-import { FrameReader } from '../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from './frame-sink.js'
 import { FrameWriter } from '../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, idAfter, idOf, readGet, typeOf } from '../../src/rpc/wire/frames.js'
+import { FrameType, HEAD_BYTES, idOf, readGet, typeOf } from '../../src/rpc/wire/frames.js'
 import type { MessageStreamEvents, Stream } from '@libp2p/interface'
 
 type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'>
@@ -49,6 +49,13 @@ export class FakeStream extends TypedEventEmitter<MessageStreamEvents> implement
   /** What was asked for: as `frames`, but one item for each key of a GET, with nothing but the key in it. */
   get requests (): SeenFrame[] {
     return this.frames.flatMap(frame => frame.type === FrameType.get ? getsIn(frame) : [frame])
+  }
+
+  /** The id of the nth item of `requests`, counted from 1. */
+  idOf (nth: number): number {
+    const request = this.requests[nth - 1]
+    if (request === undefined) throw new Error(`request ${nth} was not sent`)
+    return request.id
   }
 
   send (data: Parameters<Stream['send']>[0]): boolean {
@@ -99,14 +106,14 @@ export class FakeStream extends TypedEventEmitter<MessageStreamEvents> implement
 /** The frames in some bytes, copied. */
 export function framesIn (...chunks: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameReader(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
   for (const chunk of chunks) reader.push(chunk)
   return frames
 }
 
 function getsIn ({ type, id, rest }: SeenFrame): SeenFrame[] {
   const { keys } = readGet(Buffer.concat([Buffer.alloc(5), rest]))
-  return keys.map((key, index) => ({ type, id: idAfter(id, index), rest: Buffer.from(key) }))
+  return keys.map((key, index) => ({ type, id: (id + index) >>> 0, rest: Buffer.from(key) }))
 }
 
 /** A writer for all that a test receives: each has 64 kB of room, and tests receive tens of thousands of frames. */
@@ -126,7 +133,7 @@ export function written (write: (frames: FrameWriter) => void): Uint8Array {
 /** All that was written, however many sends that takes. */
 export function allOf (frames: FrameWriter): Uint8Array {
   const taken: Uint8Array[] = []
-  while (frames.byteLength + frames.longBytes > 0) taken.push(frames.take().subarray())
+  while (frames.byteLength + frames.long.byteLength > 0) taken.push(frames.take().subarray())
   return new Uint8Array(Buffer.concat(taken))
 }
 

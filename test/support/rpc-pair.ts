@@ -6,12 +6,12 @@ import { answersOf } from './answering-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
-import type { Answerers } from '../../src/rpc/responder.js'
+import type { Answerers } from '../../src/rpc/answerers.js'
 import type { Handlers } from './answering-end.js'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 
 /** The settings of a network that knows no third member. */
-const NO_OTHERS = { others: () => [], random: Math.random, isWelcome: () => true }
+const NO_OTHERS = { others: () => [], random: Math.random, isWelcome: () => true, isLegacy: () => false }
 
 export const NEAR = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 export const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
@@ -37,10 +37,11 @@ export interface RpcPairInit {
   near?: Partial<Handlers>
   far?: Partial<Handlers>
   timeout?: number
+  protocol?: string
 }
 
 /** Two of them, started. */
-export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: RpcPairInit = {}): Promise<RpcPair> {
+export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, protocol = '/test/rpc/1.3.0' }: RpcPairInit = {}): Promise<RpcPair> {
   const clock = new FakeClock()
   const ends: RpcEnd[] = []
   const end = (self: PeerId, handler: Partial<Handlers>, other: () => RpcEnd): RpcEnd => {
@@ -60,6 +61,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
           openStream: async (): Promise<Stream> => {
             await made.dial?.()
             const pair = FakeStream.pair()
+            for (const stream of pair) stream.protocol = protocol
             made.streams.push(pair)
             other().accept(pair[1], self)
             return pair[0].stream

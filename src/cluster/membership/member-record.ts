@@ -241,3 +241,8 @@ export class MemberTable {
     return oldest !== undefined && this.#rows.delete(oldest[0])
   }
 }
+
+/** Whether a member may run version 0.1, whose records have no `lease`. */
+export function isLegacy (record: Pick<MemberRecord, 'lease'>): boolean {
+  return record.lease === undefined
+}

@@ -41,7 +41,7 @@ export const PROBE: Message<string, Probed> = {
     return member
   },
   answer: done<Probed>(said => PROBED.indexOf(said), code => PROBED[code] ?? 'silent'),
-  lane: 'removals',
+  quota: 'removals',
   isUrgent: true,
   reachesGivenUp: true
 }
@@ -55,7 +55,7 @@ export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
   write: writeQuestion,
   read: readQuestion,
   answer: answer(writeFigures, readFigures),
-  lane: 'requests',
+  quota: 'requests',
   isUrgent: true,
   mayBeLarge: () => true
 }

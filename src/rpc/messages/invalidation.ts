@@ -4,9 +4,9 @@ import {
   MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES
 } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import {
-  FieldReader, FieldWriter, HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeTags
-} from '../wire/frames.js'
+import { FieldReader } from '../wire/field-reader.js'
+import { FieldWriter } from '../wire/field-writer.js'
+import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { DIGEST, DONE, readTicket } from './message.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
 import type { FrameBody, Message } from './message.js'
@@ -19,7 +19,7 @@ export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   write: (fields, { hop, ticket, removal }) => { writeRemoval(fields.u8(HOPS.indexOf(hop)).f64(ticket), removal) },
   read: fields => ({ hop: readHop(fields), ...readAnnounced(fields) }),
   answer: DIGEST,
-  lane: 'requests',
+  quota: 'requests',
   subject: ({ removal: { group } }) => ({ group })
 }
 
@@ -49,7 +49,7 @@ export const SET: Message<Setting, number> = {
     return { hop, ticket, replacement: { group, key, bytes: readBytes(fields), ttl, tags, format } }
   },
   answer: DIGEST,
-  lane: 'requests',
+  quota: 'requests',
   mayBeLarge: ({ replacement }) => replacement.bytes.byteLength > MAX_SMALL_BYTES,
   withinTags: ({ replacement }, maxTags) => replacement.tags.length > maxTags ? SET_AS_REMOVE : undefined,
   subject: ({ replacement }) => replacement
@@ -73,7 +73,7 @@ export const FORGET: Message<Announced, void> = {
   write: (fields, { ticket, removal }) => { writeRemoval(fields.f64(ticket), removal) },
   read: readAnnounced,
   answer: DONE,
-  lane: 'removals',
+  quota: 'removals',
   reachesGivenUp: true,
   subject: ({ removal: { group } }) => ({ group })
 }
@@ -148,7 +148,7 @@ export const CATCH_UP: Message<number, Announced[] | 'all'> = {
   write: (fields, elapsed) => { fields.u32(elapsed < MAX_ELAPSED ? Math.max(0, Math.ceil(elapsed)) : MAX_ELAPSED) },
   read: fields => fields.u32(),
   answer: MISSED,
-  lane: 'removals',
+  quota: 'removals',
   isUrgent: true,
   reachesGivenUp: true
 }

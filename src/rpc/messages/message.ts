@@ -5,8 +5,9 @@
 // 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
 
 import { ProtocolViolationError } from '../../api/errors.js'
-import { COPY_LIMIT } from '../wire/frame-writer.js'
-import { FieldReader, FieldWriter, HEAD_BYTES, typeOf } from '../wire/frames.js'
+import { FieldReader } from '../wire/field-reader.js'
+import { FieldWriter } from '../wire/field-writer.js'
+import { HEAD_BYTES, typeOf } from '../wire/frames.js'
 import type { Lease } from '../../store/lease.js'
 import type { FrameWriter } from '../wire/frame-writer.js'
 import type { Ticket } from '../wire/removal.js'
@@ -36,23 +37,23 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as
    * many values as it may must still be able to remove some. @default none: it is answered at once
    */
-  readonly lane?: 'requests' | 'removals'
+  readonly quota?: 'requests' | 'removals'
   /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
   /** Sent also to a peer that was given up, for it may be back. */
   readonly reachesGivenUp?: true
-  /**
-   * The answer to give while this node still asks the peer for missed removals. It has no values, since they may have
-   * been removed.
-   * @default the normal answer
-   */
-  early? (question: Question): Answer
+  /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */
+  readonly awaitsCatchUp?: true
   /**
    * Whether the request or its answer may need large packets; see rpc/passage.ts. A removal has to arrive in any case.
    * @default no
    */
   mayBeLarge? (question: Question): boolean
-  /** See Receiver.waits in rpc/port.ts. */
+  /**
+   * New in version 1.3: a call to a member of the last release sends nothing, and fails with UnsupportedProtocolError.
+   */
+  readonly isSince13?: true
+  /** See GetReceiver.waits in rpc/port.ts. */
   readonly waits?: 'briefly'
   /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
   withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
@@ -84,17 +85,14 @@ export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['rea
 // ---- to bytes and back ----
 
 /** {@link writeFrame} reuses this writer, which saves a buffer for each frame. */
-let spareFields = new FieldWriter()
+const scratch = new FieldWriter()
 
 /**
  * @throws RangeError when it does not fit into a frame, OverloadedError when too many large ones wait; nothing is
  * written then
  */
-export function writeFrame<T> (frames: FrameWriter, id: number, content: FrameBody<T>, value: T): void {
-  const parts = partsOf(content, value, spareFields.clear())
-  // the frame keeps long parts instead of copying them
-  if (parts.reduce((sum, { length }) => sum + length, 0) > COPY_LIMIT) spareFields = new FieldWriter()
-  frames.frame(content.type, id, ...parts)
+export function writeFrame<T> (frames: FrameWriter, id: number, content: Omit<FrameBody<T>, 'read'>, value: T): void {
+  frames.frame(content.type, id, ...partsOf(content, value, scratch.clear()))
 }
 
 /**
@@ -106,7 +104,7 @@ export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: nu
   return { ...message, write: () => parts }
 }
 
-function partsOf<T> (content: FrameBody<T>, value: T, fields: FieldWriter): readonly Uint8Array[] {
+function partsOf<T> (content: Omit<FrameBody<T>, 'read'>, value: T, fields: FieldWriter): readonly Uint8Array[] {
   const rest = content.write(fields, value)
   if (rest === undefined) return [fields.bytes]
   return rest instanceof Uint8Array ? [fields.bytes, rest] : rest

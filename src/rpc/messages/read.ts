@@ -3,7 +3,7 @@
 import { MAX_BATCH_KEYS, MAX_SMALL_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { stringsOf } from '../../store/ascii-keys.js'
-import { FoundValues, nothingFound } from '../wire/found-values.js'
+import { FoundValues } from '../wire/found-values.js'
 import { MAX_UNCUT_BYTES, readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { WHETHER, answer, readTicket, readWhether } from './message.js'
 import type { KeyList } from '../../store/ascii-keys.js'
@@ -27,7 +27,7 @@ export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> =
   write: (fields, { number, group, key }) => { fields.f64(number).shortText(group).text(key) },
   read: fields => ({ number: readTicket(fields), group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, id) => { fields.f64(id) }, readTicket),
-  lane: 'requests',
+  quota: 'requests',
   subject: question => question
 }
 
@@ -55,7 +55,7 @@ export const SETTLE: Message<Settlement, boolean> = {
     return { group, id, made: { ttl, format, tags, bytes: readBytes(fields) } }
   },
   answer: WHETHER,
-  lane: 'requests',
+  quota: 'requests',
   mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES,
   withinTags: ({ group, id, made }, maxTags) => (made?.tags.length ?? 0) > maxTags
     ? { type: SETTLE.type, write: fields => SETTLE.write(fields, { group, id }) }
@@ -109,9 +109,8 @@ export const GET_MANY: Message<{ readonly group: string, readonly keys: KeyList 
     }, fields => FoundValues.read(fields.shortText(), fields.u16(), fields.rest()), MAX_UNCUT_BYTES),
     onLease: (found, lease) => { found.lease = lease }
   },
-  lane: 'requests',
-  // the asker then sends a GET for each key, which waits like any other
-  early: ({ keys }) => nothingFound(keys.length),
+  quota: 'requests',
+  awaitsCatchUp: true,
   waits: 'briefly',
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
@@ -148,7 +147,7 @@ export const KEYS: Message<{ readonly group: string, readonly prefix: string, re
     const next = fields.u32()
     return { next, keys: Array.from({ length: fields.u16() }, () => fields.text()) }
   }),
-  lane: 'requests',
+  quota: 'requests',
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }

@@ -3,7 +3,8 @@
 import { MAX_PACKED_BYTES } from '../../store/arena.js'
 import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { FieldWriter, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
+import { FieldWriter } from '../wire/field-writer.js'
+import { readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { WHETHER, answer, done, readTicket, readWhether } from './message.js'
 import type { SentValue } from '../../store/group-memory.js'
 import type { PackedValues } from '../wire/packed-values.js'
@@ -91,7 +92,7 @@ export const COPY: Message<Copies, Copied> = {
       refused: Array.from({ length: fields.u16() }, () => fields.u16())
     })
   ),
-  lane: 'requests',
+  quota: 'requests',
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
@@ -141,7 +142,7 @@ export const HELD: Message<
     while (hashes.length < count) hashes.push(fields.u32())
     return isSaid ? hashes : undefined
   }),
-  lane: 'requests',
+  quota: 'requests',
   subject: ({ group }) => ({ group })
 }
 

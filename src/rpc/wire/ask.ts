@@ -52,7 +52,7 @@ export interface Value {
   /** The key is asked for so often that a copy is worth its memory. */
   isPopular: boolean
   /** The lease under which a copy may be served; set by the asking end. */
-  lease?: Lease
+  lease?: Lease | undefined
 }
 
 /** An answer. An immediate one may point into memory that is reused; a promised one has its own bytes. */

@@ -4,8 +4,8 @@
 
 import { messagePack } from '../../store/codec/message-pack.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { FieldReader } from './frames.js'
-import type { FieldWriter } from './frames.js'
+import { FieldReader } from './field-reader.js'
+import type { FieldWriter } from './field-writer.js'
 
 /** Counts of the last half minute. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const

@@ -10,8 +10,8 @@ import { MAX_PACKED_BYTES, copyWords } from '../../store/arena.js'
 import { SharedBytes } from '../../store/codec/built-in.js'
 import { FEW_TAGS, MAX_BATCH_KEYS, MAX_NAME_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { COPY_LIMIT } from './frame-writer.js'
-import { FieldReader, Flag, readTags, ttlCode, ttlOf } from './frames.js'
+import { FieldReader } from './field-reader.js'
+import { Flag, readTags, ttlCode, ttlOf } from './frames.js'
 import type { Memory } from '../../store/arena.js'
 import type { Lease } from '../../store/lease.js'
 
@@ -23,7 +23,7 @@ const HEAD_BYTES = 8
 /** No value is added beyond this size, so that the whole answer fits into a frame that is not sent in parts. */
 const MAX_FOUND_BYTES = 48 * 1024
 /** With the format and the count, this is as much as FrameWriter copies. */
-const MAX_LENT_BYTES = COPY_LIMIT - (1 + MAX_NAME_BYTES + 2)
+const MAX_LENT_BYTES = MAX_PACKED_BYTES - (1 + MAX_NAME_BYTES + 2)
 const NO_TAGS: readonly string[] = []
 
 /** Used again for each answer, which is written in one go. */

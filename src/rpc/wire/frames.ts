@@ -1,5 +1,5 @@
-// The frames of a stream for requests, to the byte; docs/protocol.md says the same in prose. Here: what all frames
-// share, and GET with its answers. All other kinds are in messages.ts.
+// The frames of a stream for requests, to the byte; docs/internals/protocol.md says the same in prose. Here: what all
+// frames share, and GET with its answers. All other kinds are in rpc/messages/.
 //
 //   frame    length u32 · type u8 · id u32 · rest      length counts what follows it; big-endian
 //   GET      ask u8 · group · count u16 · key*         the id is that of the first key, the next ones follow it
@@ -10,20 +10,20 @@
 //   FAILED   status u8 · message, UTF-8
 //   PART     left u32 · piece          of a longer frame, without its length; `left` bytes of it follow
 //
-//   group, tag = length u8 · UTF-8      key = length u16 · UTF-8      tags = count u8 · [count u16, if that is 255] · tag*
+//   group, tag = length u8 · UTF-8      key = length u16 · UTF-8
+//   tags = count u8 · [count u16, if that is 255] · tag*
 
-import { isAscii, isUtf8 } from 'node:buffer'
 import {
   DEFAULT_FORMAT, FEW_TAGS, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES,
   MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL
 } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { AsciiKeys } from '../../store/ascii-keys.js'
-import type { KeyList } from '../../store/ascii-keys.js'
-import type { OverloadedError } from '../../api/errors.js'
+import { FieldReader } from './field-reader.js'
 import type { Carrier } from '../../observability/tracing.js'
 import type { Ask, Value } from './ask.js'
 import type { Stream } from '@libp2p/interface'
+import type { FieldWriter } from './field-writer.js'
+import type { Lease } from '../../store/lease.js'
 
 export const FrameType = { get: 1, cancel: 7, trace: 9, part: 64, value: 129, miss: 130, failed: 132 } as const
 
@@ -79,7 +79,8 @@ export const MAX_UNCUT_BYTES = 68 * 1024
 /** Bytes of a long frame in each PART but the last. With its headers, a PART fits into one Noise message. */
 export const PIECE_BYTES = 60 * 1024
 
-const ASKS: readonly Ask[] = [
+/** By their codes in a GET. */
+export const ASKS: readonly Ask[] = [
   'get',
   'forwarded',
   'moved',
@@ -93,39 +94,12 @@ const ASKS: readonly Ask[] = [
   'second'
 ]
 
-/** Keys of one group that are asked for together; each is answered on its own. */
-export interface GetRequest {
-  readonly id: number
-  readonly ask: Ask
-  readonly group: string
-  readonly keys: readonly string[]
-}
-
-export function askCode (ask: Ask): number {
-  return ASKS.indexOf(ask)
-}
-
-/** Builds a FAILED frame, without its length, for a request that failed locally. */
-export function failedFrame (id: number, { message }: OverloadedError): Buffer {
-  const frame = Buffer.alloc(HEAD_BYTES + 1 + Buffer.byteLength(message))
-  frame.writeUInt8(FrameType.failed, 0)
-  frame.writeUInt32BE(id, 1)
-  frame.writeUInt8(Status.overloaded, HEAD_BYTES)
-  frame.write(message, HEAD_BYTES + 1)
-  return frame
-}
-
 export function typeOf (frame: Buffer): number {
   return frame.readUInt8(0)
 }
 
 export function idOf (frame: Buffer): number {
   return frame.readUInt32BE(1)
-}
-
-/** The id of the key that comes `index` places after the first one in a GET. */
-export function idAfter (first: number, index: number): number {
-  return (first + index) >>> 0
 }
 
 /** Encodes a ttl: whole milliseconds, at least 0. A finite ttl is capped at 49.7 days. */
@@ -158,7 +132,7 @@ export function readTrace (frame: Buffer): { id: number, carrier: Carrier } {
 }
 
 /** @throws ProtocolViolationError when the lengths in the frame do not add up, or it is longer than it may be */
-export function readGet (frame: Buffer): GetRequest {
+export function readGet (frame: Buffer): { ask: Ask, group: string, keys: string[] } {
   // a frame that came in parts may be longer, but no member sends a GET that way
   if (frame.length > MAX_UNCUT_BYTES) {
     throw new ProtocolViolationError(`a GET of ${frame.length} bytes, expected at most ${MAX_UNCUT_BYTES}`)
@@ -170,7 +144,7 @@ export function readGet (frame: Buffer): GetRequest {
   const group = fields.shortText()
   const keys = readKeys(fields)
   fields.end()
-  return { id: idOf(frame), ask, group, keys }
+  return { ask, group, keys }
 }
 
 /** Reads a count and that many keys. */
@@ -209,28 +183,48 @@ export function readTags (fields: FieldReader): string[] {
 /** Shared by all values without tags. */
 const NO_TAGS: readonly string[] = []
 
+/** Bytes of the flags and the ttl of a VALUE. */
+export const VALUE_HEAD_BYTES = 5
+
 /** @returns a value whose bytes are a view of the frame, to be copied by whoever keeps them */
-export function readValue (frame: Buffer): Value {
-  const fields = new FieldReader(frame, HEAD_BYTES)
-  const flags = fields.u8()
-  if ((flags & ~ALL_FLAGS) !== 0) throw new ProtocolViolationError(`a value with the unknown flags ${flags}`)
-  const ttl = ttlOf(fields.u32())
-  const tags = (flags & Flag.tags) === 0 ? NO_TAGS : readTags(fields)
-  if (tags.length === 0 && (flags & Flag.tags) !== 0) {
-    throw new ProtocolViolationError('a value that announces tags and has none')
+export function readValue (frame: Buffer, lease?: Lease): Value {
+  const flags = frame[HEAD_BYTES] as number
+  let at = HEAD_BYTES + VALUE_HEAD_BYTES
+  if (frame.length < at || flags > ALL_FLAGS) {
+    throw new ProtocolViolationError(`a value in a frame of ${frame.length} bytes with the flags ${flags}`)
   }
-  const format =
-    (flags & Flag.format) !== 0 ? fields.shortText() : (flags & Flag.defaultFormat) !== 0 ? DEFAULT_FORMAT : ''
-  if ((flags & Flag.format) !== 0 && (format === DEFAULT_FORMAT || (flags & Flag.defaultFormat) !== 0)) {
-    throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
+  let tags = NO_TAGS
+  let format = (flags & Flag.defaultFormat) === 0 ? '' : DEFAULT_FORMAT
+  if ((flags & (Flag.tags | Flag.format)) !== 0) {
+    const fields = new FieldReader(frame, at)
+    if ((flags & Flag.tags) !== 0) {
+      tags = readTags(fields)
+      if (tags.length === 0) throw new ProtocolViolationError('a value that announces tags and has none')
+    }
+    if ((flags & Flag.format) !== 0) {
+      if (format !== '' || (format = fields.shortText()) === DEFAULT_FORMAT) {
+        throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
+      }
+    }
+    at = fields.at
   }
-  const mayKeep = (flags & Flag.mayKeep) !== 0
-  return { bytes: readBytes(fields), ttl, tags, format, mayKeep, isPopular: (flags & Flag.popular) !== 0 }
+  return {
+    bytes: checkedValue(frame.subarray(at)),
+    ttl: ttlOf(frame.readUInt32BE(HEAD_BYTES + 1)),
+    tags,
+    format,
+    mayKeep: (flags & Flag.mayKeep) !== 0,
+    isPopular: (flags & Flag.popular) !== 0,
+    lease
+  }
 }
 
 /** Reads an encoded value, which is the rest of its frame. Returns a view. */
 export function readBytes (fields: FieldReader): Buffer {
-  const bytes = fields.rest()
+  return checkedValue(fields.rest())
+}
+
+function checkedValue (bytes: Buffer): Buffer {
   if (bytes.length > MAX_VALUE_BYTES) {
     throw new ProtocolViolationError(`a value of ${bytes.length} bytes, expected at most ${MAX_VALUE_BYTES}`)
   }
@@ -249,257 +243,6 @@ export function readFailure (frame: Buffer): Failure {
   return isDetailed
     ? { status: code - DETAILED, message: fields.text(), details: fields.rest() }
     : { status: code, message: fields.restAsText() }
-}
-
-// Reads the fields of a frame one after the other, and never past its end.
-
-/**
- * The short text that was read last. Mostly the next frame names the same group or format, and comparing is quicker
- * than making a string.
- */
-let lastName = ''
-
-function isAsciiOf (text: string, frame: Uint8Array, at: number, bytes: number): boolean {
-  if (text.length !== bytes) return false
-  for (let i = 0; i < bytes; i++) {
-    const letter = text.charCodeAt(i)
-    if (letter >= ASCII_END || letter !== frame[at + i]) return false
-  }
-  return true
-}
-
-/** Every method throws ProtocolViolationError when the frame ends before the field does. */
-export class FieldReader {
-  readonly #frame: Buffer
-  #at: number
-
-  /** @param at - where the first field begins */
-  constructor (frame: Buffer, at: number) {
-    this.#frame = frame
-    this.#at = at
-  }
-
-  u8 (): number {
-    return this.#frame.readUInt8(this.#take(1))
-  }
-
-  u16 (): number {
-    return this.#frame.readUInt16BE(this.#take(2))
-  }
-
-  u32 (): number {
-    return this.#frame.readUInt32BE(this.#take(4))
-  }
-
-  f64 (): number {
-    return this.#frame.readDoubleBE(this.#take(8))
-  }
-
-  /** A text behind its length in 8 bits. */
-  shortText (): string {
-    const bytes = this.u8()
-    if (isAsciiOf(lastName, this.#frame, this.#at, bytes)) this.#take(bytes)
-    else lastName = this.#text(bytes)
-    return lastName
-  }
-
-  /** A text behind its length in 16 bits. */
-  text (): string {
-    return this.#text(this.u16())
-  }
-
-  restAsText (): string {
-    return this.#text(this.#frame.length - this.#at)
-  }
-
-  /** Bytes behind their length in 32 bits: a view, to be copied if they are kept. */
-  longBytes (): Uint8Array {
-    const bytes = this.u32()
-    return new Uint8Array(this.#frame.buffer, this.#frame.byteOffset + this.#take(bytes), bytes)
-  }
-
-  /**
-   * Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one.
-   * @param most - a higher count is refused
-   */
-  texts (most: number): KeyList {
-    const count = this.u16()
-    if (count === 0 || count > most) {
-      throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
-    }
-    const lengths = this.#take(2 * count)
-    const frame = this.#frame
-    const starts = new Array<number>(count + 1)
-    let units = starts[0] = 0
-    for (let i = 0; i < count; i++) {
-      starts[i + 1] = units += ((frame[lengths + 2 * i] as number) << 8) | (frame[lengths + 2 * i + 1] as number)
-    }
-    const bytes = this.u32()
-    const joined = frame.subarray(this.#at, this.#at + bytes)
-    if (bytes === units && isAscii(joined)) {
-      this.#take(bytes)
-      return new AsciiKeys(joined, starts)
-    }
-    const all = this.#text(bytes)
-    if (units !== all.length) {
-      throw new ProtocolViolationError(`texts of ${units} code units in all, expected ${all.length}`)
-    }
-    return Array.from({ length: count }, (_, i) => all.slice(starts[i], starts[i + 1]))
-  }
-
-  /** All that is left: a view, to be copied if it is kept. */
-  rest (): Buffer {
-    return this.#frame.subarray(this.#take(this.#frame.length - this.#at))
-  }
-
-  /** Where the next field begins. */
-  get at (): number {
-    return this.#at
-  }
-
-  /** @throws ProtocolViolationError unless the frame ends here */
-  end (): void {
-    if (this.#at !== this.#frame.length) {
-      throw new ProtocolViolationError(`a frame of ${this.#frame.length} bytes whose fields end at ${this.#at}`)
-    }
-  }
-
-  #take (bytes: number): number {
-    const at = this.#at
-    if (at + bytes > this.#frame.length) {
-      throw new ProtocolViolationError(
-        `a frame of ${this.#frame.length} bytes with a field that ends at ${at + bytes}`
-      )
-    }
-    this.#at = at + bytes
-    return at
-  }
-
-  /** Refuses invalid UTF-8: decoding would put U+FFFD in its place, so different keys would become one. */
-  #text (bytes: number): string {
-    const start = this.#take(bytes)
-    const text = this.#frame.toString('utf8', start, this.#at)
-    if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) {
-      throw new ProtocolViolationError('a text that is not UTF-8')
-    }
-    return text
-  }
-}
-
-/** Up to this length, a loop writes a text more quickly than a call into Node does. */
-const MAX_LOOPED = 32
-export const ASCII_END = 128
-
-/** Writes a text as UTF-8. The buffer must have room for it. @returns its length in bytes */
-export function writeText (buffer: Buffer, text: string, at: number): number {
-  const { length } = text
-  if (length > MAX_LOOPED) return buffer.write(text, at)
-  for (let i = 0; i < length; i++) {
-    const letter = text.charCodeAt(i)
-    if (letter >= ASCII_END) return buffer.write(text, at)
-    buffer[at + i] = letter
-  }
-  return length
-}
-
-// Fields written one after the other into a buffer that grows.
-const FIRST_BYTES = 128
-
-export class FieldWriter {
-  #buffer: Buffer
-  #end = 0
-
-  /** @param bytes - the expected size */
-  constructor (bytes = FIRST_BYTES) {
-    this.#buffer = Buffer.allocUnsafe(bytes)
-  }
-
-  /** What was written: a view. */
-  get bytes (): Buffer {
-    return this.#buffer.subarray(0, this.#end)
-  }
-
-  /** Forgets what was written. */
-  clear (): this {
-    this.#end = 0
-    return this
-  }
-
-  u8 (value: number): this {
-    this.#room(1)
-    this.#end = this.#buffer.writeUInt8(value, this.#end)
-    return this
-  }
-
-  u16 (value: number): this {
-    this.#room(2)
-    this.#end = this.#buffer.writeUInt16BE(value, this.#end)
-    return this
-  }
-
-  u32 (value: number): this {
-    this.#room(4)
-    this.#end = this.#buffer.writeUInt32BE(value, this.#end)
-    return this
-  }
-
-  f64 (value: number): this {
-    this.#room(8)
-    this.#end = this.#buffer.writeDoubleBE(value, this.#end)
-    return this
-  }
-
-  /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
-  shortText (text: string): this {
-    this.#room(1 + text.length * 3)
-    const bytes = writeText(this.#buffer, text, this.#end + 1)
-    this.u8(bytes).#end += bytes
-    return this
-  }
-
-  /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
-  text (text: string): this {
-    this.#room(2 + text.length * 3)
-    const bytes = writeText(this.#buffer, text, this.#end + 2)
-    this.u16(bytes).#end += bytes
-    return this
-  }
-
-  /** Bytes behind their length in 32 bits. */
-  longBytes (bytes: Uint8Array): this {
-    this.u32(bytes.byteLength).#room(bytes.byteLength)
-    this.#buffer.set(bytes, this.#end)
-    this.#end += bytes.byteLength
-    return this
-  }
-
-  /**
-   * Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as
-   * long.
-   */
-  texts (texts: readonly string[]): this {
-    const all = texts.join('')
-    this.#room(6 + 2 * texts.length + 3 * all.length)
-    const buffer = this.#buffer
-    let at = buffer.writeUInt16BE(texts.length, this.#end)
-    for (const { length } of texts) {
-      buffer[at] = length >>> 8
-      buffer[at + 1] = length
-      at += 2
-    }
-    const bytes = buffer.write(all, at + 4)
-    buffer.writeUInt32BE(bytes, at)
-    this.#end = at + 4 + bytes
-    return this
-  }
-
-  #room (bytes: number): void {
-    const needed = this.#end + bytes
-    if (needed <= this.#buffer.length) return
-    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length))
-    this.#buffer.copy(grown, 0, 0, this.#end)
-    this.#buffer = grown
-  }
 }
 
 /** The versions of the request protocol, the newest first. A stream's opener offers all, and the peer picks one. */

@@ -2,7 +2,8 @@
 // than sending it.
 
 import { FEW_TAGS, MAX_COPIES_BYTES } from '../../util/constants.js'
-import { ASCII_END, ttlCode } from './frames.js'
+import { ASCII_END } from './field-writer.js'
+import { ttlCode } from './frames.js'
 import type { Memory } from '../../store/arena.js'
 import type { ValuePacker } from '../../store/estate.js'
 

@@ -132,43 +132,31 @@ function peersIn (message: string): PeerId[] {
   return message.split(' ').flatMap(id => parsePeerId(id) ?? [])
 }
 
-/** A failure from another member; `toError` rebuilds the error. An unknown status becomes a plain Error. */
-export class RemoteFailure {
-  readonly status: number
-  readonly message: string
-  readonly #details: Uint8Array | undefined
-
-  constructor (status: number, message: string, details?: Uint8Array) {
-    this.status = status
-    this.message = message
-    this.#details = details
-  }
-
-  toError (group: string, key: string, peerId: PeerId): Error {
-    const cause = causeOf(this.message, this.#details)
-    switch (this.status) {
-      case Status.loadFailed:
-        return new LoadError({ group, key, peerId, cause })
-      case Status.codecFailed:
-        return new CodecError({ group, key, peerId, cause, action: 'encode' })
-      case Status.valueTooLarge:
-        return new ValueTooLargeError({ group, key, peerId, ...sizesIn(this.message) })
-      case Status.groupNotFound:
-        return new GroupNotFoundError(group, peerId)
-      case Status.overloaded:
-        return new OverloadedError(`${peerId.toString()}: ${this.message}`)
-      case Status.stopped:
-        return new ConnectionLostError(`${peerId.toString()} is stopping`)
-      case Status.cancelled:
-        return new AbortError(`${peerId.toString()}: ${this.message}`)
-      case Status.invalidationIncomplete:
-        return new InvalidationIncompleteError({
-          group,
-          members: peersIn(this.message),
-          cause: new Error(`${peerId.toString()} could not complete it`)
-        })
-      default:
-        return new Error(`${peerId.toString()} could not answer: ${this.message}`)
-    }
+/** Rebuilds the error of another member. An unknown status becomes a plain Error. */
+export function toError ({ status, message, details }: Failure, group: string, key: string, peerId: PeerId): Error {
+  const cause = causeOf(message, details)
+  switch (status) {
+    case Status.loadFailed:
+      return new LoadError({ group, key, peerId, cause })
+    case Status.codecFailed:
+      return new CodecError({ group, key, peerId, cause, action: 'encode' })
+    case Status.valueTooLarge:
+      return new ValueTooLargeError({ group, key, peerId, ...sizesIn(message) })
+    case Status.groupNotFound:
+      return new GroupNotFoundError(group, peerId)
+    case Status.overloaded:
+      return new OverloadedError(`${peerId.toString()}: ${message}`)
+    case Status.stopped:
+      return new ConnectionLostError(`${peerId.toString()} is stopping`)
+    case Status.cancelled:
+      return new AbortError(`${peerId.toString()}: ${message}`)
+    case Status.invalidationIncomplete:
+      return new InvalidationIncompleteError({
+        group,
+        members: peersIn(message),
+        cause: new Error(`${peerId.toString()} could not complete it`)
+      })
+    default:
+      return new Error(`${peerId.toString()} could not answer: ${message}`)
   }
 }

@@ -1,6 +1,7 @@
 // One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way to say a thing.
 
-import { FieldReader, FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../src/rpc/wire/frames.js'
+import { FieldReader } from '../../../src/rpc/wire/field-reader.js'
+import { FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../src/rpc/wire/frames.js'
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
@@ -14,7 +15,7 @@ type Way = (frame: Buffer, id: number) => ((frames: FrameWriter) => void) | unde
 
 const bare = (type: typeof FrameType.cancel | typeof FrameType.miss): [number, Way] => [type, (frame, id) => {
   readBare(frame)
-  return frames => { frames.bare(type, id) }
+  return frames => { frames.frame(type, id) }
 }]
 const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [content.type, (frame, id) => {
   const value = readFrame(content, frame)
@@ -24,7 +25,7 @@ const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [conten
 const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.get, (frame, id) => {
     const { ask, group, keys } = readGet(frame)
-    return frames => { keys.forEach((key, index) => { frames.get((id + index) >>> 0, ask, group, key) }) }
+    return frames => { frames.get(id, ask, group, keys) }
   }],
   bare(FrameType.cancel),
   bare(FrameType.miss),
@@ -37,7 +38,7 @@ const WAYS: ReadonlyArray<readonly [number, Way]> = [
   }],
   [FrameType.failed, (frame, id) => {
     const { status, message, details } = readFailure(frame)
-    return frames => { frames.failed(id, status, message, details) }
+    return frames => { frames.failed(id, { status, message, details }) }
   }],
   way(DIGEST),
   ...KINDS.map(({ message, isOpen }) => way(message, isOpen)),

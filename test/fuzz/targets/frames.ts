@@ -1,6 +1,6 @@
 // A stream of frames of all kinds, cut anywhere, into the reader of frames and what reads each of them.
 
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from '../../support/frame-sink.js'
 import { idOf, typeOf } from '../../../src/rpc/wire/frames.js'
 import { allocatedBy } from '../memory.js'
 import { cut, mutated, shuffled } from '../mutate.js'
@@ -48,7 +48,7 @@ function read (pieces: readonly Uint8Array[]): Outcome {
   const received = pieces.reduce((sum, piece) => sum + piece.length, 0)
   let hasLong = 0
   const { bytes, thrown } = allocatedBy(() => {
-    const reader = new FrameReader(frame => {
+    const reader = new FrameSink(frame => {
       if (frame.length > 68 * 1024) hasLong++
       // not all of a long one: it is the same byte again and again
       frames.push(`${typeOf(frame)} ${idOf(frame)} ${frame.length} ${restOf(frame).toString('latin1', 0, 500)}`)

@@ -1,9 +1,8 @@
 // A whole requester with all kinds of requests open, answered by somebody who means harm.
 
-import { peerIdFromString } from '@libp2p/peer-id'
 import { Cancellation } from '../../../src/util/abort-signal.js'
-import { RemoteFailure } from '../../../src/rpc/wire/remote-failure.js'
-import { ValueRequest } from '../../../src/rpc/requester.js'
+import { PendingGet } from '../../../src/rpc/pending-get.js'
+import { INDEX_BITS } from '../../../src/rpc/pending-request.js'
 import { startAskingEnd } from '../../support/asking-end.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { InvariantError, checkRefusal, must } from '../target.js'
@@ -15,12 +14,11 @@ import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
-const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 /** A get, or a question of one of KINDS. */
 type Asked = 'get' | { kind: number, question: unknown }
 
 interface Input {
-  /** The requests that are open, whose ids are 1, 2, … */
+  /** The requests that are open, in the order of their ids */
   asked: Asked[]
   /** Those of them whose caller leaves before the answer comes. */
   leaving: number[]
@@ -40,7 +38,7 @@ export const requester: Target<Input> = {
       return random.chance(0.3) ? 'get' : { kind, question: KINDS[kind]?.question(random) }
     }
     const asked = [one(), ...random.list(6, one)]
-    const answers = sent(frames => { for (const [index, each] of asked.entries()) writeFor(each, frames, random, index + 1) })
+    const answers = sent(frames => { for (const [index, each] of asked.entries()) writeFor(each, frames, random, index << INDEX_BITS) })
     const bytes = Buffer.concat(shuffled(answers, random))
     const hostile = random.way<Uint8Array>([3, () => bytes], [6, () => mutated(bytes, random)], [1, () => random.bytes(random.size(200))])
     return { asked, leaving: asked.flatMap((_, index) => random.chance(0.1) ? index : []), pieces: cut(hostile, random) }
@@ -78,12 +76,9 @@ function ask (requester: Requester, asked: Asked, outcome: Outcome): Cancellatio
   const caller = new Cancellation()
   const settle = (how: { value?: unknown, error?: unknown }): void => { Object.assign(outcome, how, { count: (outcome.count ?? 0) + 1 }) }
   if (asked === 'get') {
-    const receiver = {
-      answered: (value: Value | undefined) => { settle({ value }) },
-      failed: (error: unknown) => { settle({ error }) },
-      whenAborted: (callback: (reason: Error) => void) => { caller.whenAborted(callback) }
-    }
-    requester.ask(new ValueRequest({ peer: PEER, group: 'g', key: 'k', ask: 'get', receiver, onLost: (_request, error) => { settle({ error }) } }))
+    const request = new PendingGet('peer', 'g', ['k'], 'get', { answered: (_index, value) => { settle({ value }) }, failed: (_index, error) => { settle({ error }) }, flush: () => {} })
+    caller.whenAborted(reason => { request.fail(reason) })
+    requester.send(request)
   } else {
     requester.call((KINDS[asked.kind] as typeof KINDS[number]).message, asked.question).then(value => { settle({ value }) }, (error: unknown) => { settle({ error }) })
   }
@@ -95,15 +90,14 @@ function judge (outcomes: readonly Outcome[], closedWith: Error | undefined, pen
     checkRefusal(['ProtocolViolationError'], closedWith)
     must(pending === 0, `${pending} requests are open on a stream that is closed`)
   }
-  for (const { value, error } of outcomes) {
+  for (const { error } of outcomes) {
     // the reason of one that left is its own
     if (error !== undefined && (error as Error).message !== 'it leaves') checkRefusal(FAILURES, error)
-    if (value instanceof RemoteFailure) checkRefusal(FAILURES, value.toError('g', 'k', PEER))
   }
   return closedWith === undefined && outcomes.some(({ value }) => value !== undefined) ? 'accepted' : 'refused'
 }
 
-const ANSWER = bytesOf(frames => { frames.value(1, { bytes: Buffer.from('well'), ttl: 1, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }) })
+const ANSWER = bytesOf(frames => { frames.value(0, { bytes: Buffer.from('well'), ttl: 1, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }) })
 
 /** A good answer on a new stream is what its request gets. */
 async function healthy (): Promise<void> {

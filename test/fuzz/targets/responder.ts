@@ -1,9 +1,9 @@
 // A whole responder on a stream, fed with requests of all kinds and what becomes of them, and what it answers.
 
-import { startAnsweringEnd } from '../../support/answering-end.js'
+import { perKey, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from '../../support/frame-sink.js'
 import { FrameType, Status, idOf, typeOf } from '../../../src/rpc/wire/frames.js'
 import { toFailure } from '../../../src/rpc/wire/remote-failure.js'
 import { GroupNotFoundError, LoadError } from '../../../src/api/errors.js'
@@ -11,7 +11,7 @@ import { cut, mutated, shuffled } from '../mutate.js'
 import { InvariantError, checkRefusal, must } from '../target.js'
 import { Random } from '../random.js'
 import { KINDS, bytesOf, sent, writeAnswer, writeRequest } from './valid-frames.js'
-import { Answerers } from '../../../src/rpc/responder.js'
+import { Answerers } from '../../../src/rpc/answerers.js'
 import { CATCH_UP } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { restOf } from '../../support/fake-stream.js'
@@ -108,10 +108,10 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
       default: return mayWait ? Promise.reject(new LoadError({ group: 'g', key: 'k', cause: new Error('it failed') })) : value
     }
   }
-  const answers = new Answerers((_peer, _group, key, _ask, caller) => {
+  const answers = new Answerers(perKey((_peer, _group, key, _ask, caller) => {
     caller.whenAborted(() => {})
     return answer(key === '' ? undefined : plain(Buffer.from(key)))
-  })
+  }))
   for (const { message, answer: sample } of KINDS) {
     if (message.type !== PING.type) answers.on(message, () => answer(sample(new Random(1)), message.type !== CATCH_UP.type))
   }
@@ -121,7 +121,7 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
 /** As the frames of a fake stream; what cannot be read of its own answers is its mistake. */
 function framesOf (sends: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameReader(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
   try {
     for (const bytes of sends) reader.push(bytes)
   } catch (err) {
@@ -130,7 +130,7 @@ function framesOf (sends: readonly Uint8Array[]): SeenFrame[] {
   return frames
 }
 
-const GET = bytesOf(frames => { frames.get(1, 'get', 'g', 'key') })
+const GET = bytesOf(frames => { frames.get(1, 'get', 'g', ['key']) })
 let turns = 0
 
 /** A good request on a new stream is answered. */

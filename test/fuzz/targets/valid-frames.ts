@@ -26,7 +26,7 @@ export function sent (write: (frames: FrameWriter) => void): Uint8Array[] {
   try {
     write(writer)
   } finally {
-    while (writer.byteLength + writer.longBytes > 0) sends.push(Uint8Array.from(writer.take().subarray()))
+    while (writer.byteLength + writer.long.byteLength > 0) sends.push(Uint8Array.from(writer.take().subarray()))
   }
   return sends
 }
@@ -141,28 +141,28 @@ export function writeRequest (frames: FrameWriter, random: Random): void {
   random.way(
     [6, () => {
       const [ask, group] = [random.pick(ASKS), random.pick(GROUPS)]
-      for (let i = random.int(4); i >= 0; i--) frames.get((id + i) >>> 0, ask, group, random.text())
+      for (let i = random.int(4); i >= 0; i--) frames.get((id + i) >>> 0, ask, group, [random.text()])
     }],
-    [1, () => { frames.traced({ traceparent: random.text(55), tracestate: random.text(10) }, id, 'get', 'g', random.text()) }],
+    [1, () => { frames.get(id, 'get', 'g', [random.text()], { traceparent: random.text(55), tracestate: random.text(10) }) }],
     [1, () => { frames.frame(FrameType.trace, id, Buffer.from(random.text())) }],
     [14, () => {
       const { message, question } = random.pick(KINDS)
       writeFrame(frames, id, message, question(random))
     }],
-    [2, () => { frames.bare(FrameType.cancel, id) }]
+    [2, () => { frames.frame(FrameType.cancel, id) }]
   )
 }
 
 export function writeAnswer (frames: FrameWriter, random: Random, id = anId(random)): void {
   random.way(
     [4, () => { frames.value(id, { bytes: random.bytes(random.size(300)), ttl: aTtl(random), tags: tags(random), mayKeep: random.chance(0.5), isPopular: random.chance(0.5), format: random.pick(['messagepack', 'json', '']) }) }],
-    [1, () => { frames.bare(FrameType.miss, id) }],
+    [1, () => { frames.frame(FrameType.miss, id) }],
     [2, () => { writeFrame(frames, id, DIGEST, random.u32()) }],
     [2, () => {
       const { message, answer } = random.pick(KINDS)
       writeFrame(frames, id, message.answer, answer(random))
     }],
-    [2, () => { frames.failed(id, random.pick([...Object.values(Status), 0, 255]), random.chance(0.2) ? `${random.u32()} ${random.u32()}` : random.text(40)) }],
+    [2, () => { frames.failed(id, { status: random.pick([...Object.values(Status), 0, 255]), message: random.chance(0.2) ? `${random.u32()} ${random.u32()}` : random.text(40) }) }],
     [1, () => { writeFrame(frames, id, MISSED, random.chance(0.3) ? 'all' : random.list(5, () => announced(random))) }]
   )
 }

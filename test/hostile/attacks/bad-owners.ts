@@ -1,7 +1,7 @@
 // A member that owns keys, and answers those who ask it for them with something else, late, or not at all.
 
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
-import { FrameType, idAfter, idOf, readGet, typeOf } from '../../../src/rpc/wire/frames.js'
+import { FrameSink } from '../../support/frame-sink.js'
+import { FrameType, idOf, readGet, typeOf } from '../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
 import { CATCH_UP, MISSED } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
@@ -29,9 +29,9 @@ const badOwner = (name: string, mayHold: Attack['mayHold'], reply: Reply, more: 
     await libp2p.unhandle(protocols)
     await libp2p.handle(protocols, (stream: Stream) => {
       stream.addEventListener('close', () => { target.wasCutOff() }, { once: true })
-      const reader = new FrameReader(frame => {
+      const reader = new FrameSink(frame => {
         const id = idOf(frame)
-        if (typeOf(frame) === FrameType.get) readGet(frame).keys.forEach((_key, i) => { reply(stream, idAfter(id, i), () => target.isOver) })
+        if (typeOf(frame) === FrameType.get) readGet(frame).keys.forEach((_key, i) => { reply(stream, (id + i) >>> 0, () => target.isOver) })
         else if (typeOf(frame) === CATCH_UP.type) send(stream, bytesOf(frames => { frames.frame(MISSED.type, id, new Uint8Array(5)) }))
         else if (typeOf(frame) !== FrameType.cancel) send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
       })
@@ -52,6 +52,6 @@ export const badOwners: Attack[] = [
   }, { isLogged: /cutting off/ }),
   badOwner('an owner that never answers', { bytes: 96 * MIB, because: 'as many as the callers have gets open' }, () => {}, { ms: 30_000 }),
   badOwner('an owner that answers after 9 s', { bytes: 96 * MIB, because: 'as many as the callers have gets open' }, (stream, id, isOver) => {
-    setTimeout(() => { if (!isOver()) send(stream, bytesOf(frames => { frames.bare(FrameType.miss, id) })) }, 9_000)
+    setTimeout(() => { if (!isOver()) send(stream, bytesOf(frames => { frames.frame(FrameType.miss, id) })) }, 9_000)
   })
 ]

@@ -10,6 +10,6 @@ export const endlessGets: Attack = {
   name: 'endless GETs',
   mayHold: { bytes: 192 * MIB, because: 'MAX_OUTBOX_BYTES, and as much of the heap' },
   run: target => floodStream(target, round => bytesOf(frames => {
-    for (let i = 0; i < BATCH; i++) frames.get((round * BATCH + i) >>> 0, 'get', GROUP, `key-${i}`)
+    for (let i = 0; i < BATCH; i++) frames.get((round * BATCH + i) >>> 0, 'get', GROUP, [`key-${i}`])
   }))
 }

@@ -10,7 +10,7 @@ const openRequests = (name: string, count: number, keyOf: (n: number) => string,
   mayHold: { bytes, because: 'MAX_SERVED_REQUESTS loads, MAX_SERVED_BYTES of keys' },
   ms: 5_000,
   run: target => floodStream(target, round => bytesOf(frames => {
-    for (let i = 0; i < count; i++) frames.get((round * count + i) >>> 0, 'get', GROUP, keyOf(round * count + i))
+    for (let i = 0; i < count; i++) frames.get((round * count + i) >>> 0, 'get', GROUP, [keyOf(round * count + i)])
   }))
 })
 

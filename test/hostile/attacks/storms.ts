@@ -20,7 +20,7 @@ const storm = (name: string, batch: number, write: (frames: FrameWriter, id: num
 const honestOne = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'
 
 export const storms: Attack[] = [
-  storm('a storm of CANCELs', 2_000, (frames, id) => { frames.bare(FrameType.cancel, id) }),
+  storm('a storm of CANCELs', 2_000, (frames, id) => { frames.frame(FrameType.cancel, id) }),
   storm('catch-ups without end', 64, (frames, id) => { writeFrame(frames, id, CATCH_UP, 0xffffffff) }),
   storm('probes without end', 64, (frames, id) => { frames.frame(PROBE.type, id, Buffer.from(honestOne)) }),
   storm('pings without end', 1_000, (frames, id) => { writeFrame(frames, id, PING, undefined) })

@@ -13,9 +13,9 @@ const violation = (name: string, bytes: () => Uint8Array): Attack => ({
 
 export const violations: Attack[] = [
   violation('an id used twice', () => bytesOf(frames => {
-    frames.get(7, 'get', GROUP, 'hang')
-    frames.get(9, 'get', GROUP, 'key-1')
-    frames.get(7, 'get', GROUP, 'hang')
+    frames.get(7, 'get', GROUP, ['hang'])
+    frames.get(9, 'get', GROUP, ['key-1'])
+    frames.get(7, 'get', GROUP, ['hang'])
   })),
   violation('answers to nothing', () => bytesOf(frames => { frames.value(1, { bytes: new Uint8Array(10), ttl: Infinity, tags: [], format: 'messagepack', mayKeep: true, isPopular: false }) })),
   violation('a length of 4 GiB', () => rawFrame(1, 1, new Uint8Array(100), 0xffffffff)),

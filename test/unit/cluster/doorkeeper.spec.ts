@@ -7,7 +7,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { Doorkeeper } from '../../../src/cluster/doorkeeper.js'
 import { hangUp } from '../../../src/transport/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
-import type { Peer } from '../../../src/rpc/network.js'
+import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'
 
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')

@@ -15,7 +15,7 @@ import { readFrame, writeFrame } from '../../../src/rpc/messages/message.js'
 import type { ReplicaLease } from '../../../src/store/lease.js'
 import type { KeeperInit } from '../../../src/transfer/keeper.js'
 import type { ReplicatorInit } from '../../../src/transfer/replicator.js'
-import type { Peer } from '../../../src/rpc/network.js'
+import type { Peer } from '../../../src/rpc/peer.js'
 import type { Copied, Copies } from '../../../src/rpc/messages/transfer.js'
 import type { Announced, Ticket } from '../../../src/rpc/wire/removal.js'
 

@@ -56,6 +56,8 @@ export class FakeNetwork implements Ring, Others {
       lease: this.leases.get(id),
       lastContact: this.contacts.get(id),
       isGone: this.gone.has(id),
+      isLegacy: false,
+      get: nobodyAsks,
       ask: nobodyAsks,
       fetch: nobodyAsks,
       touch: nobodyAsks,

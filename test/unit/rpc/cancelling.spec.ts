@@ -1,20 +1,17 @@
 import { expect } from 'chai'
-import { AbortError } from '@libp2p/interface'
 import { Cancellation } from '../../../src/util/abort-signal.js'
-import { Caller } from '../../../src/rpc/responder.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { plain, startAskingEnd } from '../../support/asking-end.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
+import { settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
-import { Requester } from '../../../src/rpc/requester.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
 import type { Abortable } from '../../../src/util/abort-signal.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 
-const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', 'k') })
-const cancel = (id: number): Uint8Array => written(frames => { frames.bare(FrameType.cancel, id) })
+const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })
+const cancel = (id: number): Uint8Array => written(frames => { frames.frame(FrameType.cancel, id) })
 
 describe('a get that nobody wants any more', () => {
   describe('at the asking end', () => {
@@ -26,7 +23,7 @@ describe('a get that nobody wants any more', () => {
       caller.abort(new Error('enough'))
       expect((await answer).message).to.equal('enough')
       await settled()
-      expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.get, 1], [FrameType.cancel, 1]])
+      expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.get, 0], [FrameType.cancel, 0]])
     })
 
     it('keeps its id until the answer comes, which is dropped, whatever it is', async () => {
@@ -38,9 +35,9 @@ describe('a get that nobody wants any more', () => {
         await answer
         expect(requester.pending).to.equal(1)
         stream.receive(written(frames => {
-          if (write === 'failed') frames.failed(1, Status.cancelled, '')
-          else if (write === undefined) frames.bare(FrameType.miss, 1)
-          else frames.value(1, write)
+          if (write === 'failed') frames.failed(0, { status: Status.cancelled, message: '' })
+          else if (write === undefined) frames.frame(FrameType.miss, 0)
+          else frames.value(0, write)
         }))
         expect([requester.pending, closed]).to.deep.equal([0, []])
       }
@@ -60,7 +57,7 @@ describe('a get that nobody wants any more', () => {
       const caller = new Cancellation()
       const answer = getOn(requester, 'g', 'k', 'get', caller)
       await settled()
-      stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+      stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
       expect(await answer).to.equal(undefined)
       caller.abort(new Error('late'))
       await settled()
@@ -99,16 +96,20 @@ describe('a get that nobody wants any more', () => {
       expect(aborted).to.deep.equal(['AbortError'])
     })
 
-    it('is still answered, with what it got or with why not', async () => {
-      for (const [outcome, type] of [['value', FrameType.value], ['abort', FrameType.failed]] as const) {
-        const { end, answer } = serving()
-        end.stream.receive(Buffer.concat([get(1), cancel(1)]))
-        if (outcome === 'value') answer.resolve(plain(Uint8Array.of(1)))
-        else answer.reject(new AbortError('nobody waits'))
-        await settled()
-        expect(end.stream.frames.map(frame => [frame.type, frame.id])).to.deep.equal([[type, 1]])
-        if (type === FrameType.failed) expect(end.stream.frames[0]?.rest[0]).to.equal(Status.cancelled)
-      }
+    it('is answered as cancelled, and not again with what comes of its load', async () => {
+      const { end, answer } = serving()
+      end.stream.receive(Buffer.concat([get(1), cancel(1)]))
+      answer.resolve(plain(Uint8Array.of(1)))
+      await settled()
+      expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]])).to.deep.equal([[FrameType.failed, 1, Status.cancelled]])
+    })
+
+    it('leaves the other keys of its frame open', async () => {
+      const { end, answer, aborted } = serving()
+      end.stream.receive(Buffer.concat([written(frames => { frames.get(0xffffffff, 'get', 'g', ['a', 'b', 'c']) }), cancel(0), cancel(2)]))
+      answer.resolve(undefined)
+      await settled()
+      expect([aborted.length, end.stream.frames.map(({ type, id }) => [type, id])]).to.deep.equal([1, [[FrameType.failed, 0], [FrameType.miss, 0xffffffff], [FrameType.miss, 1]]])
     })
 
     it('is said to be a moment after its stream was lost: the peer may ask again on a new one until then', async () => {
@@ -144,16 +145,6 @@ describe('a get that nobody wants any more', () => {
       end.stream.receive(Buffer.concat([get(1), get(1)]))
       expect(end.stream.abortedWith?.name).to.equal('ProtocolViolationError')
     })
-
-    it('costs those nothing that are answered at once, and may be asked about late', () => {
-      const caller = new Caller()
-      const reasons: string[] = []
-      caller.abort(new Error('first'))
-      caller.abort(new Error('second'))
-      caller.whenAborted(({ message }) => { reasons.push(message) })
-      caller.whenAborted(({ message }) => { reasons.push(message) })
-      expect([reasons, caller.reason?.message]).to.deep.equal([['first', 'first'], 'first'])
-    })
   })
 
   it('is given up at both ends', async () => {
@@ -167,7 +158,7 @@ describe('a get that nobody wants any more', () => {
         return aborted.promise
       }
     }, { stream: far })
-    const requester = new Requester({ stream: near.stream, peer: 'far', clock: new FakeClock(), timeout: 1_000, onClose: () => {} })
+    const { requester } = startAskingEnd(1_000, near)
     const caller = new Cancellation()
     const answer = rejection(getOn(requester, 'g', 'k', 'get', caller))
     await settled()

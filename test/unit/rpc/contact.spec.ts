@@ -18,7 +18,7 @@ import type { FakeStream } from '../../support/fake-stream.js'
 describe('contact with a peer', () => {
   it('is not there before anything was asked', () => {
     const { requester, clock } = startPatiently()
-    expect([requester.lease.isRunning(clock.now()), requester.lease.peer, requester.contactAt]).to.deep.equal([false, PEER, undefined])
+    expect([requester.contact.lease.isRunning(clock.now()), requester.contact.lease.peer, requester.contact.provenAt]).to.deep.equal([false, PEER, undefined])
   })
 
   it('lasts for a lease from when the newest answered request was sent, not from its answer', async () => {
@@ -26,21 +26,21 @@ describe('contact with a peer', () => {
     const { requester, clock } = end
     const [first, second] = [getOn(requester, 'g', 'a', 'get'), clock.advance(1_000).then(() => getOn(requester, 'g', 'b', 'get'))]
     await clock.advance(3_000)
-    expect(requester.contactAt).to.equal(undefined)
+    expect(requester.contact.provenAt).to.equal(undefined)
     miss(end, 2)
     await second
-    expect([requester.contactAt, requester.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
     // an answer to an older one takes nothing back
     await clock.advance(100)
     miss(end, 1)
     await first
-    expect([requester.contactAt, requester.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
   })
 
   it('is what values come under, proven by the answer that they are', async () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
-    expect(lease).to.equal(end.requester.lease)
+    expect(lease).to.equal(end.requester.contact.lease)
     await end.clock.advance(2_000)
     expect((await answered(end, 2)).lease).to.equal(lease)
     expect(lease?.until).to.equal(2_000 + LEASE)
@@ -50,9 +50,9 @@ describe('contact with a peer', () => {
     const end = startPatiently()
     const answer = rejection(getOn(end.requester, 'g', 'k', 'get'))
     await settled()
-    end.stream.receive(written(frames => { frames.failed(1, 1, 'no') }))
+    end.stream.receive(written(frames => { frames.failed(0, { status: 1, message: 'no' }) }))
     expect(await answer).to.be.instanceOf(LoadError)
-    expect(end.requester.contactAt).to.equal(0)
+    expect(end.requester.contact.provenAt).to.equal(0)
   })
 
   describe('1. begins anew', () => {
@@ -62,8 +62,8 @@ describe('contact with a peer', () => {
       await end.clock.advance(LEASE)
       expect(lease?.isRunning(end.clock.now())).to.equal(false)
       void getOn(end.requester, 'g', 'b', 'get')
-      expect(end.requester.lease).to.not.equal(lease)
-      expect(end.requester.lease.until).to.equal(2 * LEASE)
+      expect(end.requester.contact.lease).to.not.equal(lease)
+      expect(end.requester.contact.lease.until).to.equal(2 * LEASE)
       await settled()
       miss(end, 2)
       expect(lease?.until).to.equal(LEASE)
@@ -73,7 +73,7 @@ describe('contact with a peer', () => {
       const { requester, clock } = startPatiently()
       void getOn(requester, 'g', 'k', 'get')
       await clock.advance(10)
-      expect([requester.lease.until, requester.contactAt]).to.deep.equal([LEASE, undefined])
+      expect([requester.contact.lease.until, requester.contact.provenAt]).to.deep.equal([LEASE, undefined])
     })
 
     it('when the old one is about to lapse and of no use, so that it does not lapse during a slow load', async () => {
@@ -93,7 +93,7 @@ describe('contact with a peer', () => {
       lease?.need(60_000)
       await end.clock.advance(LEASE / 2 - 1)
       void getOn(end.requester, 'g', 'b', 'get')
-      expect(end.requester.lease).to.equal(lease)
+      expect(end.requester.contact.lease).to.equal(lease)
     })
   })
 
@@ -105,7 +105,7 @@ describe('contact with a peer', () => {
       act()
       for (const err of await Promise.all(errors)) {
         expect(err).to.be.instanceOf(ConnectionLostError)
-        expect(err.message).to.include('lost touch')
+        expect(err.message).to.include('lost contact')
       }
       expect(end.closed).to.have.length(1)
     }
@@ -113,7 +113,7 @@ describe('contact with a peer', () => {
     it('seen when an answer comes: it may be from before a removal that this node was not told of', async () => {
       const end = startPatiently()
       const requests = [getOn(end.requester, 'g', 'a', 'get'), getOn(end.requester, 'g', 'b', 'get')]
-      await lost(end, requests, () => { end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) })) })
+      await lost(end, requests, () => { end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) })) })
     })
 
     it('seen when something else is asked, which is rejected as well', async () => {
@@ -158,7 +158,7 @@ describe('contact with a peer', () => {
     const { lease } = await answered(end, 1)
     end.requester.close(new Error('enough'))
     expect(lease?.isRunning(end.clock.now())).to.equal(false)
-    expect(end.requester.contactAt).to.equal(0)
+    expect(end.requester.contact.provenAt).to.equal(0)
   })
 })
 
@@ -167,7 +167,7 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     const end = startPatiently()
     const answer = getOn(end.requester, 'g', 'slow', 'get')
     await advanceAnswering(end, 20 * LEASE)
-    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
     expect(await answer).to.deep.include({ bytes: Buffer.of(1) })
     expect(pings(end).length).to.be.within(20, 45)
   })
@@ -269,7 +269,7 @@ describe('the asking end of a stream, when the peer is silent,', () => {
       const { stream, requester, clock, closed } = start()
       const first = getOn(requester, 'g', 'a', 'get')
       await clock.advance(10)
-      stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+      stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
       await first
       await clock.advance(offset)
       getOn(requester, 'g', 'b', 'get').catch(() => {})
@@ -283,17 +283,15 @@ describe('the asking end of a stream, when the peer is silent,', () => {
   it('is not what a slow load is: with pongs a get may take hours', async () => {
     const { stream, requester, clock, closed } = start()
     const answer = getOn(requester, 'g', 'k', 'get')
-    const answered = new Set<number>()
     for (let elapsed = 0; elapsed < 3_600_000; elapsed += TIMEOUT / 4) {
       await clock.advance(TIMEOUT / 4)
-      for (const id of pings(stream).filter(id => !answered.has(id))) {
-        answered.add(id)
+      for (const id of pings(stream)) {
         stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
       }
       stream.sends.length = 0
     }
     expect(closed).to.have.length(0)
-    stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1), 5)) }))
+    stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1), 5)) }))
     expect(await answer).to.deep.include({ bytes: Buffer.of(1), ttl: 5 })
   })
 
@@ -301,7 +299,7 @@ describe('the asking end of a stream, when the peer is silent,', () => {
     const { stream, requester, clock, closed } = start()
     const answer = getOn(requester, 'g', 'k', 'get')
     await settled()
-    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
     await answer
     await clock.advance(TIMEOUT)
     expect(clock.timers).to.equal(0)

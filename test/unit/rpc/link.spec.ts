@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Link } from '../../../src/rpc/link.js'
-import { Rooms } from '../../../src/rpc/wire/rooms.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
@@ -17,7 +16,7 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
     return { stream: stream.stream, via: vias[streams.push(stream) - 1] }
   }
   const nothing = (): void => {}
-  const link = new Link(FAR, { timeout: 10_000, ways: { open }, clock, rooms: new Rooms(), log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
+  const link = new Link(FAR, { timeout: 10_000, ways: { open }, clock, log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
   return { link, streams }
 }
 

@@ -3,8 +3,8 @@
 import { setImmediate as nextRound } from 'node:timers/promises'
 import { expect } from 'chai'
 import { FRAMES_PER_TURN, FairTurns } from '../../../src/rpc/fair-turns.js'
-import { Lane } from '../../../src/rpc/lane.js'
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js'
+import { RequestQuota } from '../../../src/rpc/request-quota.js'
+import { FrameSink } from '../../support/frame-sink.js'
 import { idOf } from '../../../src/rpc/wire/frames.js'
 import { Responder } from '../../../src/rpc/responder.js'
 import { RawStream } from '../../fuzz/raw-stream.js'
@@ -18,12 +18,12 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 const WINDOW = 256 * 1024
 const KEYS = 2_000
 const VALUE = plain(Buffer.alloc(60 * 1024))
-const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', `k${id}`) })
+const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', [`k${id}`]) })
 
 /** Its other end says how much it takes, as Yamux's windows do. */
 class WindowedStream extends RawStream {
   readonly #onFrame: (id: number) => void
-  readonly #reader = new FrameReader(frame => { this.#onFrame(idOf(frame)) })
+  readonly #reader = new FrameSink(frame => { this.#onFrame(idOf(frame)) })
   #window = WINDOW
   #unread = 0
 
@@ -54,12 +54,12 @@ class WindowedStream extends RawStream {
 }
 
 describe('the writing end of a stream', () => {
-  function start (turns?: FairTurns): { stream: WindowedStream, clock: FakeClock, answered: number[], closed: Error[] } {
+  function start (turns: FairTurns): { stream: WindowedStream, clock: FakeClock, answered: number[], closed: Error[] } {
     const answered: number[] = []
     const closed: Error[] = []
     const clock = new FakeClock()
     const stream = new WindowedStream(id => { answered.push(id) })
-    const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, clock, turns, answers: answersOf({ get: () => VALUE }), onClose: err => { closed.push(err) } })
+    const responder = new Responder({ stream, peer: 'far', quotas: { requests: new RequestQuota(), removals: new RequestQuota() }, onClose: err => { closed.push(err) } }, { clock, turns, answers: answersOf({ get: () => VALUE }) })
     expect(responder.peer).to.equal('far')
     return { stream, clock, answered, closed }
   }
@@ -72,7 +72,7 @@ describe('the writing end of a stream', () => {
         asked++
         return answer()
       }
-      const responder = new Responder({ stream, peer: 'far', lanes: { requests: new Lane(), removals: new Lane() }, clock: new FakeClock(), answers: answersOf({ get }), onClose: () => {} })
+      const responder = new Responder({ stream, peer: 'far', quotas: { requests: new RequestQuota(), removals: new RequestQuota() }, onClose: () => {} }, { clock: new FakeClock(), turns: new FairTurns(), answers: answersOf({ get }) })
       stream.onData(gets(0, 4 * FRAMES_PER_TURN))
       responder.close(new Error('the test is over'))
       return asked

@@ -8,7 +8,7 @@ import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import type { Hearsay } from '../../../src/cluster/membership/surroundings.js'
-import type { Peer } from '../../../src/rpc/network.js'
+import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
 const [NEAR, FAR] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi'].map(id => peerIdFromString(id)) as [PeerId, PeerId]

@@ -1,21 +1,18 @@
 import { expect } from 'chai'
 import { MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
 import { FRAMES_PER_TURN } from '../../../src/rpc/fair-turns.js'
-import { stringsOf } from '../../../src/store/ascii-keys.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { CATCH_UP, FORGET, REMOVE } from '../../../src/rpc/messages/invalidation.js'
-import { GET_MANY } from '../../../src/rpc/messages/read.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
-import { nothingFound } from '../../../src/rpc/wire/found-values.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
-const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', `k${id}`) })
+const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [`k${id}`]) })
 
 function start (): AnsweringEnd & { ready: PromiseWithResolvers<void>, asked: string[] } {
   const ready = Promise.withResolvers<void>()
@@ -55,7 +52,7 @@ describe('the answering end of a stream, before it is ready,', () => {
 
   it('works on what has come meanwhile in turns, however much it is', async () => {
     const ready = Promise.withResolvers<void>()
-    const { stream } = startAnsweringEnd({}, { ready: ready.promise })
+    const { stream } = startAnsweringEnd({ get: () => plain(new Uint8Array(4_096)) }, { ready: ready.promise })
     for (let id = 0; id < 3 * FRAMES_PER_TURN; id++) stream.receive(get(id))
     ready.resolve()
     const counts = new Set<number>()
@@ -91,22 +88,16 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(seen(end)).to.deep.equal([[131, 1], [131, 2], [133, 3], [131, 4]])
   })
 
-  it('has no values for who asks for many keys: they may have been removed', async () => {
-    const asked: Array<readonly string[]> = []
+  it('keeps other requests for values waiting too: they may have been removed', async () => {
     const ready = Promise.withResolvers<void>()
-    const answers = answersOf().on(GET_MANY, (_peer, { keys }) => {
-      asked.push(stringsOf(keys))
-      return nothingFound(keys.length)
-    })
-    const { stream } = startAnsweringEnd(answers, { ready: ready.promise })
-    const ask = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, GET_MANY, { group: 'g', keys: ['a', 'b'] }) })
-    stream.receive(ask(1))
-    expect(asked).to.deep.equal([])
-    expect(stream.frames.map(({ id, rest }) => [id, [...rest]])).to.deep.equal([[1, [0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0]]])
+    const message = { ...PING, type: 99, awaitsCatchUp: true } as const
+    const { stream } = startAnsweringEnd(answersOf().on(message, () => {}), { ready: ready.promise })
+    stream.receive(written(frames => { writeFrame(frames, 1, message, undefined) }))
+    await settled()
+    expect(stream.frames).to.deep.equal([])
     ready.resolve()
     await settled()
-    stream.receive(ask(2))
-    expect(asked).to.deep.equal([['a', 'b']])
+    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[PING.answer.type, 1]])
   })
 
   it('keeps no more waiting than it works on at a time', async () => {
@@ -119,7 +110,7 @@ describe('the answering end of a stream, before it is ready,', () => {
 
   it('does not ask for what was cancelled while it waited', async () => {
     const end = start()
-    end.stream.receive(Buffer.concat([get(1), get(2), written(frames => { frames.bare(FrameType.cancel, 1) })]))
+    end.stream.receive(Buffer.concat([get(1), get(2), written(frames => { frames.frame(FrameType.cancel, 1) })]))
     end.ready.resolve()
     await settled()
     // in their turn

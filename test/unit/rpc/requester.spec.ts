@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/api/errors.js'
-import { FrameType, HEAD_BYTES, Status, failedFrame } from '../../../src/rpc/wire/frames.js'
+import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
@@ -11,9 +11,6 @@ import { rejection } from '../../support/thrown.js'
 import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
-import { Lease } from '../../../src/store/lease.js'
-import { ValueRequest } from '../../../src/rpc/requester.js'
-import { FAR } from '../../support/rpc-pair.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 import type { Requester } from '../../../src/rpc/requester.js'
@@ -27,7 +24,6 @@ describe('the asking end of a stream', () => {
     expect(stream.sends).to.have.length(0)
     await settled()
     expect(stream.sends).to.have.length(1)
-    expect(stream.frames).to.have.length(1)
     expect(stream.requests.map(({ rest }) => rest.toString())).to.deep.equal(Array.from({ length: 64 }, (_, i) => `k${i}`))
     expect(new Set(stream.requests.map(({ id }) => id)).size).to.equal(64)
     expect(requester.pending).to.equal(64)
@@ -36,7 +32,7 @@ describe('the asking end of a stream', () => {
   it('sends the first half of what is usually open before the tick is over, so that both ends have work', async () => {
     const { stream, requester } = start()
     const ask = (count: number): void => { for (let i = 0; i < count; i++) void getOn(requester, 'g', `k${i}`, 'get') }
-    const answer = (ids: readonly number[]): void => { stream.receive(written(frames => { for (const id of ids) frames.bare(FrameType.miss, id) })) }
+    const answer = (ids: readonly number[]): void => { stream.receive(written(frames => { for (const id of ids) frames.frame(FrameType.miss, id) })) }
     ask(64)
     await settled()
     const ids = stream.requests.map(({ id }) => id)
@@ -55,7 +51,7 @@ describe('the asking end of a stream', () => {
       for (let i = 0; i < 15; i++) void getOn(requester, 'g', `k${i}`, 'get')
       expect(stream.requests).to.have.length(sent)
       await settled()
-      stream.receive(written(frames => { for (const { id } of stream.requests.slice(sent)) frames.bare(FrameType.miss, id) }))
+      stream.receive(written(frames => { for (const { id } of stream.requests.slice(sent)) frames.frame(FrameType.miss, id) }))
     }
     expect(stream.sends).to.have.length(3)
   })
@@ -64,8 +60,8 @@ describe('the asking end of a stream', () => {
     const { stream, requester } = start()
     const answers = Array.from({ length: 5 }, (_, i) => getOn(requester, 'g', `k${i}`, 'get'))
     await settled()
-    for (const { id } of [...stream.requests].reverse()) stream.receive(written(frames => { frames.value(id, plain(Uint8Array.of(id), id)) }))
-    expect(await Promise.all(answers)).to.deep.equal(stream.requests.map(({ id }) => ({ ...plain(Buffer.of(id), id), lease: requester.lease })))
+    for (const { id } of [...stream.requests].reverse()) stream.receive(written(frames => { frames.value(id, plain(Uint8Array.of(id >>> 14), id)) }))
+    expect(await Promise.all(answers)).to.deep.equal(stream.requests.map(({ id }) => ({ ...plain(Buffer.of(id >>> 14), id), lease: requester.contact.lease })))
     expect(requester.pending).to.equal(0)
   })
 
@@ -80,7 +76,7 @@ describe('the asking end of a stream', () => {
     stream.receive(new Uint8ArrayList(
       written(frames => {
         frames.value(value, { bytes: Uint8Array.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true })
-        frames.bare(FrameType.miss, miss)
+        frames.frame(FrameType.miss, miss)
         writeFrame(frames, removed, DIGEST, 0xfffffffe)
       }),
       written(frames => {
@@ -89,10 +85,10 @@ describe('the asking end of a stream', () => {
         writeFrame(frames, some, MISSED, [{ ticket: 3, removal: REMOVAL }])
         writeFrame(frames, all, MISSED, 'all')
         writeFrame(frames, pong, DIGEST, 0)
-        frames.failed(failed, Status.loadFailed, 'why')
+        frames.failed(failed, { status: Status.loadFailed, message: 'why' })
       })))
     expect(await Promise.all(answers)).to.deep.equal([
-      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true, lease: requester.lease }, undefined, 0xfffffffe, undefined,
+      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true, lease: requester.contact.lease }, undefined, 0xfffffffe, undefined,
       2, [{ ticket: 3, removal: REMOVAL }], 'all', undefined, ['LoadError', 'why']
     ])
     expect(requester.pending).to.equal(0)
@@ -135,15 +131,15 @@ describe('the asking end of a stream', () => {
 
   const garbage: Array<[string, Uint8Array]> = [
     ['an answer to an unknown id', written(frames => { writeFrame(frames, 99, DIGEST, 0) })],
-    ['a request', written(frames => { frames.get(1, 'get', 'g', 'k') })],
+    ['a request', written(frames => { frames.get(1, 'get', 'g', ['k']) })],
     ['an impossible length', Buffer.alloc(8, 0xff)],
-    ['a failure without a status', Buffer.from('0000000584' + '00000001', 'hex')],
-    ['a failure whose message is not UTF-8', Buffer.from('0000000784' + '00000001' + '01' + 'ff', 'hex')],
-    ['a value without its ttl', Buffer.from('0000000981' + '00000001' + '00' + '000000', 'hex')],
-    ['a value with an unknown flag', Buffer.from('0000000a81' + '00000001' + '20' + '00000000', 'hex')],
-    ['a value with tags that are none', Buffer.from('0000000b81' + '00000001' + '04' + '00000000' + '00', 'hex')],
-    ['a miss with something behind it', Buffer.from('0000000682' + '00000001' + '00', 'hex')],
-    ['an unknown type', Buffer.from('00000005ff' + '00000001', 'hex')]
+    ['a failure without a status', Buffer.from('0000000584' + '00000000', 'hex')],
+    ['a failure whose message is not UTF-8', Buffer.from('0000000784' + '00000000' + '01' + 'ff', 'hex')],
+    ['a value without its ttl', Buffer.from('0000000981' + '00000000' + '00' + '000000', 'hex')],
+    ['a value with an unknown flag', Buffer.from('0000000a81' + '00000000' + '20' + '00000000', 'hex')],
+    ['a value with tags that are none', Buffer.from('0000000b81' + '00000000' + '04' + '00000000' + '00', 'hex')],
+    ['a miss with something behind it', Buffer.from('0000000682' + '00000000' + '00', 'hex')],
+    ['an unknown type', Buffer.from('00000005ff' + '00000000', 'hex')]
   ]
   for (const [what, bytes] of garbage) {
     it(`cuts the stream at ${what}`, async () => {
@@ -168,10 +164,10 @@ describe('the asking end of a stream', () => {
       probe: requester => requester.call(PROBE, 'm')
     }
     const answers: Record<string, (frames: FrameWriter) => void> = {
-      value: frames => { frames.value(1, plain(Uint8Array.of(1))) },
-      miss: frames => { frames.bare(FrameType.miss, 1) },
-      done: frames => { writeFrame(frames, 1, DIGEST, 0) },
-      missed: frames => { writeFrame(frames, 1, MISSED, []) }
+      value: frames => { frames.value(0, plain(Uint8Array.of(1))) },
+      miss: frames => { frames.frame(FrameType.miss, 0) },
+      done: frames => { writeFrame(frames, 0, DIGEST, 0) },
+      missed: frames => { writeFrame(frames, 0, MISSED, []) }
     }
     const right: Record<string, string[]> = { get: ['value', 'miss'], 'catch up': ['missed'] }
     for (const [asked, ask] of Object.entries(asks)) {
@@ -193,9 +189,9 @@ describe('the asking end of a stream', () => {
     const { stream, requester } = start()
     const answer = getOn(requester, 'g', 'k', 'get')
     await settled()
-    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
     await answer
-    stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+    stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
     expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
   })
 
@@ -229,7 +225,7 @@ describe('the asking end of a stream', () => {
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
       expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
       expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
-      stream.receive(written(frames => { frames.bare(FrameType.miss, 1) }))
+      stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
       void getOn(requester, 'g', 'k', 'get')
       expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
     })
@@ -261,33 +257,5 @@ describe('the asking end of a stream', () => {
       expect((await rejection(getOn(requester, 'g', 'k', 'get'))).message).to.equal('broken pipe')
       expect(requester.pending).to.equal(0)
     })
-  })
-})
-
-function startRequest (): { request: ValueRequest, heard: string[] } {
-  const heard: string[] = []
-  const receiver = { answered: () => { heard.push('answered') }, failed: (err: unknown) => { heard.push((err as Error).name) }, whenAborted: () => {} }
-  return { heard, request: new ValueRequest({ peer: FAR, group: 'g', key: 'k', ask: 'get', receiver, onLost: () => { heard.push('lost') } }) }
-}
-
-describe('a request for a value', () => {
-  const miss = Buffer.alloc(HEAD_BYTES)
-  miss[0] = FrameType.miss
-  const lease = new Lease('p', Infinity)
-
-  it('that was answered, or failed, is not asked again when its stream ends in that very moment', () => {
-    for (const [frame, expected] of [[miss, 'answered'], [failedFrame(1, new OverloadedError('too much')), 'OverloadedError']] as const) {
-      const { request, heard } = startRequest()
-      request.settle(frame, lease)
-      request.reject(new ConnectionLostError('gone'))
-      expect(heard).to.deep.equal([expected])
-    }
-  })
-
-  it('whose answer is none is asked again', () => {
-    const { request, heard } = startRequest()
-    expect(() => { request.settle(Buffer.concat([miss, Buffer.alloc(1)]), lease) }).to.throw('a frame of type')
-    request.reject(new ConnectionLostError('gone'))
-    expect(heard).to.deep.equal(['lost'])
   })
 })

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
 import { FrameType, Status, readFailure } from '../../../src/rpc/wire/frames.js'
-import { Requester } from '../../../src/rpc/requester.js'
+import { startAskingEnd } from '../../support/asking-end.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
+import { settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
@@ -12,7 +12,7 @@ import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
-const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', key) })
+const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [key]) })
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
 
 function failures (stream: FakeStream): Array<{ status: number, message: string }> {
@@ -74,17 +74,15 @@ describe('the answering end of a stream and its limits', () => {
   it('refuses requests whose keys are more bytes than it works on at once', () => {
     const { stream } = start({ get: () => new Promise(() => {}) })
     const key = 'k'.repeat(MAX_KEY_BYTES)
-    const fit = Math.floor(MAX_SERVED_BYTES / MAX_KEY_BYTES)
-    for (let i = 0; i <= fit; i++) stream.receive(written(frames => { frames.get(i, 'get', 'g', key) }))
+    const fit = Math.floor(MAX_SERVED_BYTES / (MAX_KEY_BYTES + 32))
+    for (let i = 0; i <= fit; i++) stream.receive(written(frames => { frames.get(i, 'get', 'g', [key]) }))
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
   })
 
   it('is not taken for dead while it works on more than it reads: slow loads never time out', async () => {
     const [near, far] = FakeStream.pair()
-    const clock = new FakeClock()
     const { caughtUp } = start({ get: () => new Promise(() => {}) }, { stream: far })
-    const closed: Error[] = []
-    const requester = new Requester({ stream: near.stream, peer: 'near', clock, timeout: 1_000, onClose: err => { closed.push(err) } })
+    const { requester, clock, closed } = startAskingEnd(1_000, near)
     for (let i = 0; i < MAX_SERVED_REQUESTS + 10; i++) getOn(requester, 'g', `k${i}`, 'get').catch(() => {})
     await settled()
     await caughtUp()

@@ -12,8 +12,8 @@ import { ODD_THROWS } from '../../support/thrown.js'
 import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
-import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
-import { Replies } from '../../../src/rpc/responder.js'
+import { SERVE } from '../../../src/observability/tracing.js'
+import type { ServeTrace } from '../../../src/observability/tracing.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
@@ -22,7 +22,7 @@ import * as fc from 'fast-check'
 const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 const valueOf = (text: string): Value => plain(Buffer.from(text))
-const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', key) })
+const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [key]) })
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
 const remove = (id: number, key = 'k'): Uint8Array => written(frames => { writeFrame(frames, id, REMOVE, { ticket: id, removal: { ...REMOVAL, keys: [key] }, hop: 'owner' }) })
 
@@ -68,7 +68,7 @@ describe('the answering end of a stream', () => {
   it('answers the keys of one frame each on its own, those in memory at once and in order', async () => {
     const slow = Promise.withResolvers<Value | undefined>()
     const { stream } = start({ get: (_peer, _group, key) => key === 'slow' ? slow.promise : valueOf(key) })
-    stream.receive(written(frames => { for (const [index, key] of ['a', 'slow', 'b'].entries()) frames.get((0xfffffffe + index) >>> 0, 'get', 'g', key) }))
+    stream.receive(written(frames => { frames.get(0xfffffffe, 'get', 'g', ['a', 'slow', 'b']) }))
     expect(stream.sends).to.have.length(1)
     slow.resolve(undefined)
     await settled()
@@ -77,21 +77,19 @@ describe('the answering end of a stream', () => {
 
   it('hands on the trace that a request is part of, and no other one\'s', () => {
     const carriers: unknown[] = []
-    const { stream } = start({
-      get: (_peer, _group, key, _ask, _caller, carrier) => {
-        carriers.push([key, carrier])
-        return valueOf(key)
-      }
-    })
+    const onStart = (trace: unknown): void => { carriers.push([(trace as ServeTrace).key, (trace as ServeTrace).carrier]) }
+    const { stream } = start()
+    SERVE.start.subscribe(onStart)
     stream.receive(written(frames => {
-      frames.traced({ traceparent: 'p', tracestate: 's' }, 1, 'get', 'g', 'a')
-      frames.get(2, 'get', 'g', 'b')
+      frames.get(1, 'get', 'g', ['a'], { traceparent: 'p', tracestate: 's' })
+      frames.get(2, 'get', 'g', ['b'])
       // of a request that does not come
       frames.frame(FrameType.trace, 9, Buffer.from('q'))
-      frames.get(3, 'get', 'g', 'c')
-      frames.get(9, 'get', 'g', 'd')
+      frames.get(3, 'get', 'g', ['c'])
+      frames.get(9, 'get', 'g', ['d'])
     }))
-    expect(carriers).to.deep.equal([['a', { traceparent: 'p', tracestate: 's' }], ['b', undefined], ['c', undefined], ['d', undefined]])
+    SERVE.start.unsubscribe(onStart)
+    expect(carriers).to.deep.equal([['a', { traceparent: 'p', tracestate: 's' }], ['b', {}], ['c', {}], ['d', {}]])
   })
 
   it('cuts off a peer whose trace is longer than one may be', () => {
@@ -122,7 +120,7 @@ describe('the answering end of a stream', () => {
     })
     const replacement = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'], format: 'messagepack' }
     stream.receive(written(frames => {
-      frames.get(1, 'moved', 'grüppe', '')
+      frames.get(1, 'moved', 'grüppe', [''])
       writeFrame(frames, 2, REMOVE, { ticket: 5, removal: { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, hop: 'forwarded' })
       writeFrame(frames, 3, FORGET, { ticket: 6, removal: { kind: 'all', group: 'g' } })
       writeFrame(frames, 4, SET, { ticket: 7, replacement, hop: 'owner' })
@@ -251,18 +249,5 @@ describe('the answering end of a stream', () => {
     stream.breaksWith = new Error('broken pipe')
     stream.receive(get(1))
     expect(closed()).to.equal(1)
-  })
-})
-
-describe('replies', () => {
-  it('are written to a stream that is open, and to none that has ended: nobody would ever take them', () => {
-    const frames = new FrameWriter()
-    const replies = new Replies({ frames, flushSettled: () => {} })
-    replies.fail(1, new Error('failed'))
-    const written = frames.byteLength
-    expect(written).to.be.greaterThan(0)
-    replies.close()
-    replies.fail(2, new Error('failed'))
-    expect(frames.byteLength).to.equal(written)
   })
 })

@@ -1,33 +1,20 @@
 // A peer that does not answer: when gets go elsewhere, and when somebody looks what is wrong.
 
 import { expect } from 'chai'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { Requester, ValueRequest } from '../../../src/rpc/requester.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
-import { PEER, plain } from '../../support/asking-end.js'
+import { plain, startAskingEnd } from '../../support/asking-end.js'
 import { advanceAnswering, pings, standStill } from '../../support/contact.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { FakeStream, written } from '../../support/fake-stream.js'
-import type { Receiver } from '../../../src/rpc/port.js'
+import { getOn } from '../../support/get-on.js'
+import { written } from '../../support/fake-stream.js'
+import type { GetReceiver } from '../../../src/rpc/port.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 
-const PEER_ID = peerIdFromString('12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5')
-
-interface End extends AskingEnd { silences: number[] }
-
-function start (): End {
-  const [stream, clock, closed, silences] = [new FakeStream(), new FakeClock(), [] as Error[], [] as number[]]
-  const requester = new Requester({ stream: stream.stream, peer: PEER, clock, timeout: 10_000, onClose: err => { closed.push(err) }, onSilence: () => { silences.push(clock.now()) } })
-  return { stream, clock, requester, closed, silences }
-}
+const start = (): AskingEnd => startAskingEnd(10_000, undefined, true)
 
 /** Asks for a value. @returns when it failed, and with what */
-async function ask ({ requester, clock }: End, waits: Receiver['waits']): Promise<string> {
-  return new Promise(resolve => {
-    const receiver: Receiver = { waits, whenAborted: () => {}, answered: () => { resolve('answered') }, failed: err => { resolve(`${clock.now()} ${(err as Error).name}`) } }
-    requester.ask(new ValueRequest({ peer: PEER_ID, group: 'g', key: 'k', ask: 'get', receiver, onLost: () => {} }))
-  })
+function ask ({ requester, clock }: AskingEnd, waits: GetReceiver['waits']): Promise<string> {
+  return getOn(requester, 'g', 'k', 'get', undefined, waits).then(() => 'answered', (err: unknown) => `${clock.now()} ${(err as Error).name}`)
 }
 
 describe('a silent peer', () => {
@@ -78,7 +65,7 @@ describe('a silent peer', () => {
     void ask(end, undefined)
     await end.clock.advance(1_000)
     expect(end.requester.isSilent).to.equal(true)
-    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
     expect(end.requester.isSilent).to.equal(false)
   })
 
@@ -94,7 +81,7 @@ describe('a silent peer', () => {
     const end = start()
     const answer = ask(end, undefined).catch(() => 'answered')
     await end.clock.advance(0)
-    end.stream.receive(written(frames => { frames.value(1, plain(Uint8Array.of(1))) }))
+    end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
     expect(await answer).to.equal('answered')
     await end.clock.advance(10_000)
     expect(end.clock.timers).to.equal(0)

@@ -2,7 +2,7 @@
 
 import * as lp from 'it-length-prefixed'
 import { expect } from 'chai'
-import { BackPressure } from '../../../src/rpc/fair-turns.js'
+import { BackPressure } from '../../../src/rpc/back-pressure.js'
 import { messagesOf, sendMessages } from '../../../src/rpc/streams.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { settled } from '../../support/fake-clock.js'
@@ -38,10 +38,10 @@ describe('a stream that is paused again while it resumes', () => {
     const pressure = new BackPressure(stream, () => waiting > 0, () => {})
     pressure.pauseIfBehind()
     waiting = 0
-    pressure.readOn()
+    pressure.resumeIfAble()
     expect(stream.grants).to.equal(false)
     waiting = -1
-    pressure.readOn()
+    pressure.resumeIfAble()
     expect(stream.grants).to.equal(true)
   })
 })

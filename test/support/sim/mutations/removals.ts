@@ -8,12 +8,13 @@ import { Coordinator } from '../../../../src/invalidation/coordinator.js'
 import { ReadFence } from '../../../../src/invalidation/read-fence.js'
 import { Heard, TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
 import { CacheGroup } from '../../../../src/read/cache-group.js'
-import { Network, Peer } from '../../../../src/rpc/network.js'
+import { Network } from '../../../../src/rpc/network.js'
+import { Peer } from '../../../../src/rpc/peer.js'
 import { FORGET } from '../../../../src/rpc/messages/invalidation.js'
 import { all, nothing, patch } from '../../patch.js'
+import type { Mutation } from '../scenario.js'
 import * as removals from '../scenarios/removals.js'
 import * as loads from '../scenarios/loads.js'
-import type { Mutation } from '../scenario.js'
 
 /** Has `inside` in force while a method of the coordinator runs, up to where it first waits. */
 function duringCoordinator (name: 'remove' | 'set' | 'forget', inside: () => () => void, after?: () => void): () => void {

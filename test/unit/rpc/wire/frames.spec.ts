@@ -2,17 +2,17 @@ import { expect } from 'chai'
 import { MAX_PACKED_BYTES } from '../../../../src/store/arena.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
-import { FrameReader } from '../../../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, idAfter, readBare, readFailure, readGet, readValue, FieldWriter } from '../../../../src/rpc/wire/frames.js'
-import { plain } from '../../../support/asking-end.js'
+import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, readBare, readFailure, readGet, readValue } from '../../../../src/rpc/wire/frames.js'
+import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
+import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn, written } from '../../../support/fake-stream.js'
 import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { FORGET, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { SET } from '../../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
 import { thrownBy } from '../../../support/thrown.js'
 import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
-import type { GetRequest } from '../../../../src/rpc/wire/frames.js'
 import * as fc from 'fast-check'
 
 const id = fc.nat({ max: 0xffffffff })
@@ -33,9 +33,9 @@ type Seen = [type: number, id: number, rest?: unknown]
 type Step = { write: (frames: FrameWriter) => void, seen: Seen[] }
 const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ id, ask, name, keys: fc.array(key, { minLength: 1, maxLength: 3 }) }).map(({ id, ask, name, keys }): Step =>
-    ({ write: frames => { keys.forEach((key, i) => { frames.get(idAfter(id, i), ask, name, key) }) }, seen: keys.map((key, i) => [FrameType.get, idAfter(id, i), { ask, group: name, key }]) })),
+    ({ write: frames => { keys.forEach((key, i) => { frames.get((id + i) >>> 0, ask, name, [key]) }) }, seen: keys.map((key, i) => [FrameType.get, (id + i) >>> 0, { ask, group: name, key }]) })),
   fc.record({ id, type: fc.constantFrom(FrameType.miss, FrameType.cancel) }).map(({ id, type }): Step =>
-    ({ write: frames => { frames.bare(type, id) }, seen: [[type, id]] })),
+    ({ write: frames => { frames.frame(type, id) }, seen: [[type, id]] })),
   fc.record({ id, digest: id }).map(({ id, digest }): Step =>
     ({ write: frames => { writeFrame(frames, id, DIGEST, digest) }, seen: [[DIGEST.type, id, digest]] })),
   fc.record({ id, value }).map(({ id, value }): Step =>
@@ -43,17 +43,17 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ id, parts: fc.array(fc.uint8Array({ maxLength: 5_000 }), { maxLength: 3 }) }).map(({ id, parts }): Step =>
     ({ write: frames => { frames.frame(SET.type, id, ...parts) }, seen: [[SET.type, id, Buffer.concat(parts)]] })),
   fc.record({ id, status: fc.nat({ max: 127 }), message: key }).map(({ id, status, message }): Step =>
-    ({ write: frames => { frames.failed(id, status, message) }, seen: [[FrameType.failed, id, { status, message }]] })))
+    ({ write: frames => { frames.failed(id, { status, message }) }, seen: [[FrameType.failed, id, { status, message }]] })))
 
 function read (chunks: readonly Uint8Array[]): Seen[] {
   const seen: Seen[] = []
-  const reader = new FrameReader(frame => {
+  const reader = new FrameSink(frame => {
     const [type, id] = [frame.readUInt8(0), frame.readUInt32BE(1)]
     if (type === FrameType.get) {
       const { ask, group, keys } = readGet(frame)
-      keys.forEach((key, i) => { seen.push([type, idAfter(id, i), { ask, group, key }]) })
+      keys.forEach((key, i) => { seen.push([type, (id + i) >>> 0, { ask, group, key }]) })
     } else if (type === FrameType.failed) seen.push([type, id, readFailure(frame)])
-    else if (type === FrameType.value) seen.push([type, id, readValue(frame)])
+    else if (type === FrameType.value) seen.push([type, id, withoutLease(readValue(frame))])
     else if (type === DIGEST.type) seen.push([type, id, readFrame(DIGEST, frame)])
     else if (type === SET.type) seen.push([type, id, Buffer.from(frame.subarray(HEAD_BYTES))])
     else {
@@ -83,7 +83,7 @@ describe('frames', () => {
         if (isTaken) taken.push(Uint8Array.from(frames.take().subarray()))
       }
       taken.push(allOf(frames))
-      expect(frames.byteLength + frames.longBytes).to.equal(0)
+      expect(frames.byteLength + frames.long.byteLength).to.equal(0)
       const bytes = Buffer.concat(taken)
       const chunks: Uint8Array[] = []
       for (let at = 0, i = 0; at < bytes.length; at += sizes[i++ % sizes.length] as number) chunks.push(bytes.subarray(at, at + (sizes[i % sizes.length] as number)))
@@ -93,7 +93,7 @@ describe('frames', () => {
 
   it('arrive one byte at a time', () => {
     const bytes = written(frames => {
-      frames.get(1, 'get', 'group', 'key')
+      frames.get(1, 'get', 'group', ['key'])
       writeFrame(frames, 2, PING, undefined)
       frames.value(3, plain(new Uint8Array(300), 5))
     })
@@ -102,10 +102,10 @@ describe('frames', () => {
 
   it('are these bytes: a test vector for other languages', () => {
     const hex = (write: (frames: FrameWriter) => void): string => Buffer.from(written(write)).toString('hex')
-    expect(hex(frames => { frames.get(258, 'forwarded', 'g', 'ké') })).to.equal('0000000f' + '01' + '00000102' + '01' + '0167' + '0001' + '0003' + '6bc3a9')
-    expect(hex(frames => { for (const id of [0xffffffff, 0, 1]) frames.get(id, 'get', 'g', `${id % 9}`.repeat(id % 3)) })).to.equal('00000011' + '01' + 'ffffffff' + '00' + '0167' + '0003' + '0000' + '0000' + '0001' + '31')
+    expect(hex(frames => { frames.get(258, 'forwarded', 'g', ['ké']) })).to.equal('0000000f' + '01' + '00000102' + '01' + '0167' + '0001' + '0003' + '6bc3a9')
+    expect(hex(frames => { frames.get(0xffffffff, 'get', 'g', ['', '', '1']) })).to.equal('00000011' + '01' + 'ffffffff' + '00' + '0167' + '0003' + '0000' + '0000' + '0001' + '31')
     expect(hex(frames => { writeFrame(frames, 0xffffffff, PING, undefined) })).to.equal('00000005' + '03' + 'ffffffff')
-    expect(hex(frames => { frames.bare(FrameType.cancel, 2) })).to.equal('00000005' + '07' + '00000002')
+    expect(hex(frames => { frames.frame(FrameType.cancel, 2) })).to.equal('00000005' + '07' + '00000002')
     expect(hex(frames => { frames.value(2, plain(Uint8Array.of(0xc0), 258)) })).to.equal('0000000b' + '81' + '00000002' + '08' + '00000102' + 'c0')
     expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of()), mayKeep: true }) })).to.equal('0000000a' + '81' + '00000002' + '09' + 'ffffffff')
     expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9), 0), isPopular: true, tags: ['é', ''] }) })).to.equal('00000010' + '81' + '00000002' + '0e' + '00000000' + '02' + '02c3a9' + '00' + '09')
@@ -113,24 +113,24 @@ describe('frames', () => {
       const frame = '81' + '00000002' + flags + 'ffffffff' + text + '09'
       expect(hex(frames => { frames.value(2, { ...plain(Uint8Array.of(9)), format }) })).to.equal((frame.length / 2).toString(16).padStart(8, '0') + frame)
     }
-    expect(hex(frames => { frames.failed(2, 1, 'no', Uint8Array.of(0x80)) })).to.equal('0000000b' + '84' + '00000002' + '81' + '0002' + '6e6f' + '80')
-    expect(hex(frames => { frames.bare(FrameType.miss, 2) })).to.equal('00000005' + '82' + '00000002')
+    expect(hex(frames => { frames.failed(2, { status: 1, message: 'no', details: Uint8Array.of(0x80) }) })).to.equal('0000000b' + '84' + '00000002' + '81' + '0002' + '6e6f' + '80')
+    expect(hex(frames => { frames.frame(FrameType.miss, 2) })).to.equal('00000005' + '82' + '00000002')
     expect(hex(frames => { writeFrame(frames, 2, DIGEST, 0xfffefdfc) })).to.equal('00000009' + '83' + '00000002' + 'fffefdfc')
-    expect(hex(frames => { frames.failed(2, 5, 'no') })).to.equal('00000008' + '84' + '00000002' + '05' + '6e6f')
+    expect(hex(frames => { frames.failed(2, { status: 5, message: 'no' }) })).to.equal('00000008' + '84' + '00000002' + '05' + '6e6f')
   })
 
   it('[long] carry the longest key and the largest value', () => {
     const longest = 'k'.repeat(MAX_KEY_BYTES)
-    const [request] = framesIn(written(frames => { frames.get(1, 'get', 'g', longest) }))
+    const [request] = framesIn(written(frames => { frames.get(1, 'get', 'g', [longest]) }))
     expect(request?.rest.length).to.equal(7 + MAX_KEY_BYTES)
     const largest = new Uint8Array(MAX_VALUE_BYTES).fill(9)
     const frames = new FrameWriter()
     frames.value(1, plain(largest))
     expect(() => { frames.value(2, plain(new Uint8Array(MAX_VALUE_BYTES + 1))) }).to.throw(RangeError)
     expect(() => { frames.frame(SET.type, 2, new Uint8Array(MAX_FRAME_BYTES - HEAD_BYTES + 1)) }).to.throw(RangeError)
-    expect([frames.byteLength, frames.longBytes]).to.deep.equal([0, HEAD_BYTES + 5 + MAX_VALUE_BYTES])
+    expect([frames.byteLength, frames.long.byteLength]).to.deep.equal([0, HEAD_BYTES + 5 + MAX_VALUE_BYTES])
     let seen = 0
-    const reader = new FrameReader(frame => { seen += frame.length })
+    const reader = new FrameSink(frame => { seen += frame.length })
     const bytes = allOf(frames)
     for (let at = 0; at < bytes.length; at += 65_536) reader.push(bytes.subarray(at, at + 65_536))
     expect(seen).to.equal(HEAD_BYTES + 5 + MAX_VALUE_BYTES)
@@ -171,7 +171,7 @@ describe('frames', () => {
     announced.writeUInt32BE(MAX_UNCUT_BYTES)
     const before = process.memoryUsage().arrayBuffers
     const readers = Array.from({ length: 100 }, () => {
-      const reader = new FrameReader(() => {})
+      const reader = new FrameSink(() => {})
       reader.push(announced)
       for (let i = 0; i < 10; i++) reader.push(Buffer.alloc(10))
       return reader
@@ -221,14 +221,14 @@ describe('frames', () => {
 
   describe('of a failure', () => {
     it('are cut to the limit', () => {
-      const [frame] = framesIn(written(frames => { frames.failed(1, 1, 'x'.repeat(5_000)) }))
+      const [frame] = framesIn(written(frames => { frames.failed(1, { status: 1, message: 'x'.repeat(5_000) }) }))
       expect(frame?.rest.length).to.equal(1 + MAX_MESSAGE_BYTES)
     })
 
     it('are cut between characters, never inside one', () => {
       fc.assert(fc.property(fc.nat({ max: 4 }), fc.constantFrom('é', '日', '😀'), (offset, character) => {
         const message = 'x'.repeat(offset) + character.repeat(1_000)
-        const [frame] = framesIn(written(frames => { frames.failed(1, 1, message) }))
+        const [frame] = framesIn(written(frames => { frames.failed(1, { status: 1, message }) }))
         const text = frame?.rest.toString('utf8', 1) ?? ''
         expect(text.includes('\ufffd'), `the end of ${JSON.stringify(text.slice(-3))}`).to.equal(false)
         expect(message.startsWith(text)).to.equal(true)
@@ -247,97 +247,34 @@ describe('frames', () => {
   })
 })
 
-function gets (bytes: Uint8Array): Array<GetRequest | 'other'> {
+function gets (bytes: Uint8Array): Array<ReturnType<typeof readGet> & { id: number } | 'other'> {
   return framesIn(bytes).map(({ type, id, rest }) => {
     const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), rest])
     frame.writeUInt32BE(id, 1)
-    return type === FrameType.get ? readGet(frame) : 'other'
+    return type === FrameType.get ? { id, ...readGet(frame) } : 'other'
   })
 }
 const taken = (frames: FrameWriter): Uint8Array => Uint8Array.from(frames.take().subarray())
 
-describe('keys asked for one after the other', () => {
-  it('share a frame, of the same group and mode', () => {
-    expect(gets(written(frames => {
-      for (let id = 5; id < 9; id++) frames.get(id, 'get', 'g', `k${id}`)
-    }))).to.deep.equal([{ id: 5, ask: 'get', group: 'g', keys: ['k5', 'k6', 'k7', 'k8'] }])
-  })
-
-  const breaks: Array<[string, (frames: FrameWriter) => void]> = [
-    ['of another group', frames => { frames.get(2, 'get', 'h', 'b') }],
-    ['asked for in another way', frames => { frames.get(2, 'moved', 'g', 'b') }],
-    ['with a gap between their ids', frames => { frames.get(3, 'get', 'g', 'b') }],
-    ['with the id of the one before', frames => { frames.get(1, 'get', 'g', 'b') }]
-  ]
-  for (const [what, write] of breaks) {
-    it(`do not share it when ${what}`, () => {
-      expect(gets(written(frames => {
-        frames.get(1, 'get', 'g', 'a')
-        write(frames)
-      })).map(get => get === 'other' ? [] : get.keys)).to.deep.equal([['a'], ['b']])
-    })
-  }
-
-  it('do not share it with one that is part of a trace, which is written before it', () => {
-    const bytes = written(frames => {
-      frames.get(1, 'get', 'g', 'a')
-      frames.traced({ traceparent: 'parent', tracestate: 'state' }, 2, 'get', 'g', 'b')
-      frames.get(3, 'get', 'g', 'c')
-      frames.traced({}, 4, 'get', 'g', 'd')
-      frames.get(5, 'get', 'g', 'e')
-    })
-    expect(gets(bytes).map(get => get === 'other' ? 'trace' : get.keys.join())).to.deep.equal(['a', 'trace', 'b', 'c,d', 'e'])
-    const trace = framesIn(bytes).find(({ type }) => type === FrameType.trace)
-    expect([trace?.id, trace?.rest.toString()]).to.deep.equal([2, 'parent\nstate'])
+describe('keys that are asked for together', () => {
+  it('share a frame, behind that of their trace', () => {
+    const bytes = written(frames => { frames.get(5, 'get', 'g', ['a', 'b'], { traceparent: 'parent', tracestate: 'state' }) })
+    expect(gets(bytes)).to.deep.equal(['other', { id: 5, ask: 'get', group: 'g', keys: ['a', 'b'] }])
+    const [trace] = framesIn(bytes)
+    expect([trace?.type, trace?.id, trace?.rest.toString()]).to.deep.equal([FrameType.trace, 5, 'parent\nstate'])
   })
 
   it('are asked for without the trace that is longer than one may be', () => {
-    const lengths = [MAX_TRACE_BYTES - 1, MAX_TRACE_BYTES].map(length => gets(written(frames => { frames.traced({ traceparent: 'x'.repeat(length) }, 1, 'get', 'g', 'a') })).length)
+    const lengths = [MAX_TRACE_BYTES - 1, MAX_TRACE_BYTES].map(length => gets(written(frames => { frames.get(1, 'get', 'g', ['a'], { traceparent: 'x'.repeat(length) }) })).length)
     expect(lengths).to.deep.equal([2, 1])
   })
 
-  it('do not share it when another frame was written between them, of any kind', () => {
-    const others: Array<(frames: FrameWriter) => void> = [
-      frames => { frames.bare(FrameType.cancel, 1) }, frames => { writeFrame(frames, 9, DIGEST, 0) }, frames => { frames.failed(9, 1, '') },
-      frames => { frames.frame(FORGET.type, 9, Buffer.alloc(10)) }, frames => { frames.frame(FORGET.type, 9, Buffer.alloc(10_000)) }
-    ]
-    for (const write of others) {
-      expect(gets(written(frames => {
-        frames.get(1, 'get', 'g', 'a')
-        write(frames)
-        frames.get(2, 'get', 'g', 'b')
-      }))).to.deep.equal([{ id: 1, ask: 'get', group: 'g', keys: ['a'] }, 'other', { id: 2, ask: 'get', group: 'g', keys: ['b'] }])
+  it('take several frames, with consecutive ids, if they are too many or too long for one', () => {
+    for (const keys of [Array.from({ length: 2 * MAX_BATCH_KEYS + 1 }, (_, i) => `${i}`), ['k'.repeat(60_000), 'm'.repeat(30_000), 'n']]) {
+      const seen = gets(written(frames => { frames.get(7, 'get', 'g', keys) }))
+      expect(seen.length).to.be.greaterThan(1)
+      expect(seen.flatMap(get => get === 'other' ? [] : get.keys.map((key, i) => [get.id + i, key]))).to.deep.equal(keys.map((key, i) => [7 + i, key]))
     }
-  })
-
-  it('do not share it when the first one was taken', () => {
-    const frames = new FrameWriter()
-    frames.get(1, 'get', 'g', 'a')
-    const first = taken(frames)
-    frames.get(2, 'get', 'g', 'b')
-    expect([gets(first), gets(taken(frames))]).to.deep.equal([[{ id: 1, ask: 'get', group: 'g', keys: ['a'] }], [{ id: 2, ask: 'get', group: 'g', keys: ['b'] }]])
-  })
-
-  it('share it across the end of the ids', () => {
-    expect(gets(written(frames => {
-      for (const id of [0xffffffff, 0, 1]) frames.get(id, 'get', 'g', String(id))
-    }))).to.deep.equal([{ id: 0xffffffff, ask: 'get', group: 'g', keys: ['4294967295', '0', '1'] }])
-  })
-
-  it('are as many in a frame as may be, and no more', () => {
-    const seen = gets(written(frames => {
-      for (let id = 0; id <= MAX_BATCH_KEYS; id++) frames.get(id, 'get', 'g', 'k')
-    }))
-    expect(seen.map(get => get === 'other' ? 0 : get.keys.length)).to.deep.equal([MAX_BATCH_KEYS, 1])
-  })
-
-  it('do not share it where it would be longer than the other end takes', () => {
-    const [long, shorter] = ['k'.repeat(60_000), 'm'.repeat(30_000)]
-    const sizes = framesIn(written(frames => {
-      frames.get(1, 'get', 'g', long)
-      frames.get(2, 'get', 'g', shorter)
-    })).map(({ rest }) => rest.length)
-    expect(sizes).to.deep.equal([60_007, 30_007])
   })
 
   it('come out as they went in, however long they are and whenever they are taken', () => {
@@ -347,7 +284,7 @@ describe('keys asked for one after the other', () => {
       const frames = new FrameWriter()
       const chunks: Uint8Array[] = []
       steps.forEach(({ ask, group, key, isTaken }, i) => {
-        frames.get(idAfter(first, i), ask, group, key)
+        frames.get((first + i) >>> 0, ask, group, [key])
         if (!isTaken) return
         const { byteLength } = frames
         chunks.push(taken(frames))
@@ -355,8 +292,8 @@ describe('keys asked for one after the other', () => {
       })
       chunks.push(taken(frames))
       expect(Math.max(0, ...framesIn(Buffer.concat(chunks)).map(({ rest }) => HEAD_BYTES + rest.length))).to.be.at.most(MAX_UNCUT_BYTES)
-      const seen = gets(Buffer.concat(chunks)).flatMap(get => get === 'other' ? [] : get.keys.map((key, i) => ({ id: idAfter(get.id, i), ask: get.ask, group: get.group, key })))
-      expect(seen).to.deep.equal(steps.map(({ ask, group, key }, i) => ({ id: idAfter(first, i), ask, group, key })))
+      const seen = gets(Buffer.concat(chunks)).flatMap(get => get === 'other' ? [] : get.keys.map((key, i) => ({ id: (get.id + i) >>> 0, ask: get.ask, group: get.group, key })))
+      expect(seen).to.deep.equal(steps.map(({ ask, group, key }, i) => ({ id: (first + i) >>> 0, ask, group, key })))
     }), { numRuns: 200 })
   })
 
@@ -399,8 +336,8 @@ describe('frames of a get', () => {
         expect(err).to.be.instanceOf(ProtocolViolationError)
         return
       }
-      const { id, ask, group: name, keys: texts } = request
-      const again = written(frames => { texts.forEach((text, i) => { frames.get(idAfter(id, i), ask, name, text) }) })
+      const { ask, group: name, keys: texts } = request
+      const again = written(frames => { frames.get(1, ask, name, texts) })
       expect(Buffer.from(again.subarray(4)).toString('hex')).to.equal(frame.toString('hex'))
     }), { numRuns: 2_000 })
   })
@@ -409,10 +346,10 @@ describe('frames of a get', () => {
     const frames = new FrameWriter()
     writeFrame(frames, 1, PING, undefined)
     const tooLong = ['k'.repeat(MAX_KEY_BYTES + 1), 'é'.repeat(MAX_KEY_BYTES / 2 + 1)]
-    for (const key of tooLong) expect(() => { frames.get(2, 'get', 'g', key) }).to.throw(RangeError)
-    frames.get(2, 'get', 'g', 'a')
-    for (const key of tooLong) expect(() => { frames.get(3, 'get', 'g', key) }).to.throw(RangeError)
-    frames.get(3, 'get', 'g', 'b')
+    for (const key of tooLong) expect(() => { frames.get(2, 'get', 'g', [key]) }).to.throw(RangeError)
+    frames.get(2, 'get', 'g', ['a'])
+    for (const key of tooLong) expect(() => { frames.get(3, 'get', 'g', [key]) }).to.throw(RangeError)
+    frames.get(3, 'get', 'g', ['b'])
     writeFrame(frames, 4, PING, undefined)
     expect(gets(taken(frames)).flatMap(get => get === 'other' ? get : [get.id, ...get.keys])).to.deep.equal(['other', 2, 'a', 3, 'b', 'other'])
   })

@@ -17,7 +17,7 @@ import { SET } from '../../../../src/rpc/messages/invalidation.js'
 
 const PARTS = 10
 const large = (seed = 1): Buffer => Buffer.alloc(PARTS * PIECE_BYTES - 10, seed)
-const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', 'k') })
+const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
 
 /** Types of the frames that left, parts included. */
@@ -88,7 +88,7 @@ describe('a large value', () => {
     const { stream, clock, requester, closed } = startAskingEnd(1_000)
     const answer = getOn(requester, 'g', 'k', 'get')
     await settled()
-    const bytes = Buffer.from(written(frames => { frames.value(1, plain(large(), 5)) }))
+    const bytes = Buffer.from(written(frames => { frames.value(0, plain(large(), 5)) }))
     const begin = clock.now()
     let answered = 1
     for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32BE(at)) {

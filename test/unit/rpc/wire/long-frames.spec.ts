@@ -3,11 +3,12 @@
 import { expect } from 'chai'
 import { MAX_LONG_BYTES } from '../../../../src/util/constants.js'
 import { OverloadedError, ProtocolViolationError } from '../../../../src/api/errors.js'
-import { Room } from '../../../../src/rpc/wire/rooms.js'
-import { Assembly, FrameReader } from '../../../../src/rpc/wire/frame-reader.js'
+import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
+import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
+import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue, typeOf } from '../../../../src/rpc/wire/frames.js'
-import { plain } from '../../../support/asking-end.js'
+import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
@@ -28,7 +29,7 @@ const partOf = (id: number, left: number, piece: Uint8Array): Buffer => {
 /** The frames that pass, those of one take in one list. */
 function takes (frames: FrameWriter): number[][] {
   const found: number[][] = []
-  while (frames.byteLength + frames.longBytes > 0) {
+  while (frames.byteLength + frames.long.byteLength > 0) {
     const bytes = Buffer.from(frames.take().subarray())
     const types: number[] = []
     for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32BE(at)) types.push(bytes.readUInt8(at + 4))
@@ -47,7 +48,7 @@ describe('long frames', () => {
       const bytes = allOf(frames)
       for (const size of [bytes.length, 1_000, 65_537]) {
         const seen: unknown[] = []
-        const reader = new FrameReader(frame => { seen.push(readValue(frame)) })
+        const reader = new FrameSink(frame => { seen.push(withoutLease(readValue(frame))) })
         for (let at = 0; at < bytes.length; at += size) reader.push(bytes.subarray(at, at + size))
         expect(seen).to.deep.equal([value])
       }
@@ -89,13 +90,13 @@ describe('long frames', () => {
     const frames = new FrameWriter()
     const large = plain(new Uint8Array(MAX_LONG_BYTES / 4), 5)
     for (let id = 1; id <= 3; id++) frames.value(id, large)
-    const { longBytes } = frames
+    const longBytes = frames.long.byteLength
     expect(() => { frames.value(4, large) }).to.throw(OverloadedError, String(longBytes))
     expect(() => { frames.frame(SET.type, 4, large.bytes) }).to.throw(OverloadedError)
-    expect([frames.longBytes, frames.byteLength]).to.deep.equal([longBytes, 0])
+    expect([frames.long.byteLength, frames.byteLength]).to.deep.equal([longBytes, 0])
     frames.value(4, plain(content(MAX_UNCUT_BYTES), 5))
     writeFrame(frames, 5, DIGEST, 0)
-    expect(frames.longBytes).to.be.greaterThan(longBytes)
+    expect(frames.long.byteLength).to.be.greaterThan(longBytes)
   })
 })
 
@@ -105,7 +106,7 @@ describe('parts', () => {
   const leftAfter = (count: number): number => whole.length - count * PIECE_BYTES
 
   it('make the frame once all have come, and then the next one', () => {
-    const assembly = new Assembly(new Room(Infinity))
+    const assembly = new PartAssembler(new ByteBudget(Infinity))
     for (let i = 0; i < 2; i++) {
       expect(assembly.add(partOf(9, leftAfter(1), one))).to.equal(undefined)
       expect(assembly.add(partOf(9, leftAfter(2), two))).to.equal(undefined)
@@ -128,7 +129,7 @@ describe('parts', () => {
   ]
   for (const [what, parts] of wrong) {
     it(`${what} are a protocol violation`, () => {
-      const assembly = new Assembly(new Room(Infinity))
+      const assembly = new PartAssembler(new ByteBudget(Infinity))
       const last = parts.at(-1) as Buffer
       for (const part of parts.slice(0, -1)) expect(assembly.add(part)).to.equal(undefined)
       expect(() => assembly.add(last)).to.throw(ProtocolViolationError)
@@ -138,7 +139,7 @@ describe('parts', () => {
   it('that are announced and do not come cost two megabytes of addresses, which nobody writes to', () => {
     const before = process.memoryUsage().arrayBuffers
     const assemblies = Array.from({ length: 50 }, () => {
-      const assembly = new Assembly(new Room(Infinity))
+      const assembly = new PartAssembler(new ByteBudget(Infinity))
       assembly.add(partOf(9, MAX_FRAME_BYTES - PIECE_BYTES, one))
       return assembly
     })
@@ -149,7 +150,7 @@ describe('parts', () => {
     const frames = new FrameWriter()
     frames.value(1, plain(content(200_000), 5))
     const types: number[] = []
-    new FrameReader(frame => { types.push(typeOf(frame)) }).push(allOf(frames))
+    new FrameSink(frame => { types.push(typeOf(frame)) }).push(allOf(frames))
     expect(types).to.deep.equal([FrameType.value])
   })
 })

@@ -4,9 +4,10 @@ import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
 import { stringsOf } from '../../../../src/store/ascii-keys.js'
 import { FoundWriter } from '../../../../src/rpc/wire/found-values.js'
-import { FrameReader } from '../../../../src/rpc/wire/frame-reader.js'
+import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FieldWriter, HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
+import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
+import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
 import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
@@ -38,7 +39,7 @@ const replacement: fc.Arbitrary<Replacement> = fc.record({
 /** The frame that `write` writes, without its length. */
 function frameOf (write: (frames: FrameWriter) => void): Buffer {
   const frames: Buffer[] = []
-  new FrameReader(frame => { frames.push(Buffer.from(frame)) }).push(written(write))
+  new FrameSink(frame => { frames.push(Buffer.from(frame)) }).push(written(write))
   expect(frames).to.have.length(1)
   return frames[0] as Buffer
 }

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_OUTBOX_BYTES } from '../../../src/util/constants.js'
-import { FRAMES_PER_TURN, FairTurns, framesForHit } from '../../../src/rpc/fair-turns.js'
+import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/fair-turns.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
@@ -10,10 +10,10 @@ import { PING } from '../../../src/rpc/messages/cluster.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
-const FLOOD = 5 * FRAMES_PER_TURN / framesForHit(0)
+const FLOOD = 5 * FRAMES_PER_TURN / framesForHits(1, 0)
 
 /** Of one frame with many keys. */
-const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', `k${id}`) })
+const gets = (from: number, count: number): Uint8Array => written(frames => { frames.get(from, 'get', 'g', Array.from({ length: count }, (_, i) => `k${from + i}`)) })
 /** Of many frames with one key. */
 const singly = (from: number, count: number): Uint8Array => Buffer.concat(Array.from({ length: count }, (_, i) => gets(from + i, 1)))
 

@@ -1,0 +1,49 @@
+// Pauses a stream whose reader is behind.
+
+import type { Stream } from '@libp2p/interface'
+
+/** Stops reading a stream while too much of it waits, and goes on when there is less. */
+export class BackPressure {
+  readonly #stream: Pick<Stream, 'pause' | 'resume'>
+  readonly #isBehind: () => boolean
+  readonly #onFailure: (err: Error) => void
+  #isPaused = false
+  #isResuming = false
+
+  /**
+   * @param isBehind - whether so much waits to be read, or worked on, that nothing is to be added
+   * @param onFailure - called if the stream has ended meanwhile
+   */
+  constructor (stream: Pick<Stream, 'pause' | 'resume'>, isBehind: () => boolean, onFailure: (err: Error) => void) {
+    this.#stream = stream
+    this.#isBehind = isBehind
+    this.#onFailure = onFailure
+  }
+
+  /** To be called when more data waits. */
+  pauseIfBehind (): void {
+    if (this.#isPaused || this.#isResuming || !this.#isBehind()) return
+    this.#isPaused = true
+    guarded(this.#onFailure, () => { this.#stream.pause() })
+  }
+
+  /** To be called when less data waits. */
+  resumeIfAble (): void {
+    if (!this.#isPaused || this.#isBehind()) return
+    this.#isPaused = false
+    // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in
+    // between
+    this.#isResuming = true
+    guarded(this.#onFailure, () => { this.#stream.resume() })
+    this.#isResuming = false
+    this.pauseIfBehind()
+  }
+}
+
+function guarded (onFailure: (err: Error) => void, work: () => void): void {
+  try {
+    work()
+  } catch (err) {
+    onFailure(err as Error)
+  }
+}

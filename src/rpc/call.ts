@@ -1,0 +1,54 @@
+// Any request but a GET: it has one answer, which settles a promise.
+
+import { PendingRequest, notOpen } from './pending-request.js'
+import { readFrame, writeFrame } from './messages/message.js'
+import { toError } from './wire/remote-failure.js'
+import type { PeerId } from '@libp2p/interface'
+import type { Lease } from '../store/lease.js'
+import type { Failure } from './wire/frames.js'
+import type { GetReceiver } from './port.js'
+import type { Message } from './messages/message.js'
+import type { Outbox } from './outbox.js'
+
+export class Call<Question, Answer> extends PendingRequest {
+  readonly kind: Message<Question, Answer>
+  readonly waits: GetReceiver['waits']
+  readonly #question: Question
+  readonly #answer = Promise.withResolvers<Answer>()
+  readonly answer = this.#answer.promise
+
+  constructor (message: Message<Question, Answer>, question: Question) {
+    super()
+    this.kind = message
+    this.waits = message.waits
+    this.#question = question
+  }
+
+  get mayBeLarge (): boolean {
+    return this.kind.mayBeLarge?.(this.#question) === true
+  }
+
+  write ({ frames }: Outbox, maxTags: number): void {
+    const { kind } = this
+    writeFrame(frames, this.id, kind.withinTags?.(this.#question, maxTags) ?? kind, this.#question)
+  }
+
+  settle (index: number, answer: Buffer | Failure, lease: Lease, peer: PeerId): void {
+    if (index > 0) throw notOpen(this.id + index)
+    if (answer instanceof Uint8Array) {
+      const value = readFrame(this.kind.answer, answer)
+      this.kind.answer.onLease?.(value, lease)
+      this.#answer.resolve(value)
+    } else {
+      const { group = '', key = '' } = this.kind.subject?.(this.#question) ?? {}
+      this.hasFailed = true
+      this.fail(toError(answer, group, key, peer))
+    }
+    this.left = 0
+  }
+
+  fail (err: Error): void {
+    this.isLastTry = true
+    this.#answer.reject(err)
+  }
+}

@@ -1,0 +1,501 @@
+// One other process: the streams between it and this node, and the contact that they prove. The only way to talk to it.
+
+import { AbortError, UnsupportedProtocolError } from '@libp2p/interface'
+import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
+import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../api/errors.js'
+import { rightAfter, within } from '../util/clock.js'
+import { sendShortly } from '../transport/short-cut.js'
+import { saveWindowUpdates } from '../transport/yamux.js'
+import { PING, PROBE } from './messages/cluster.js'
+import { Link } from './link.js'
+import { LargePacketsLostError } from './port.js'
+import { Responder } from './responder.js'
+import { Call } from './call.js'
+import { PendingGet } from './pending-get.js'
+import { RequestQuota } from './request-quota.js'
+import type { LinkSettings } from './link.js'
+import type { Dialler } from './dialler.js'
+import type { CallOptions, FetchOptions, GetReceiver, Other, Receiver } from './port.js'
+import type { Lease } from '../store/lease.js'
+import type { Ask, Value } from './wire/ask.js'
+import type { Message } from './messages/message.js'
+import type { Probed } from './messages/cluster.js'
+import type { PeerId, Stream } from '@libp2p/interface'
+import type { PendingRequest } from './pending-request.js'
+import type { RequestQuotas } from './request-quota.js'
+import type { ResponderSettings } from './responder.js'
+
+/** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
+const CLOSING_TIME = 200
+
+/** What all peers of a node have in common. */
+export interface PeerSettings extends LinkSettings, ResponderSettings {
+  dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect' | 'isCrowded'>
+  /** Whether a member may run version 0.1, judging by its record; true for a process without one. */
+  isLegacy: (id: string) => boolean
+  /**
+   * A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is
+   * aborted.
+   */
+  onPeer: (id: string) => Promise<void>
+  /** Called when a connection to a peer has opened. */
+  onConnected: (id: string) => void
+  /** Called when a stream from or to the peer has opened. */
+  onStream: (peer: Peer) => void
+  /** Called when a peer has been silent for a second on a direct connection. @default nobody is told */
+  onSilent?: ((peer: Peer) => void) | undefined
+}
+
+export class Peer implements Other {
+  readonly id: string
+  readonly peerId: PeerId
+  /** There was a connection to the peer, or a stream. */
+  wasMet = false
+  readonly #settings: PeerSettings
+  readonly #link: Link
+  /** The streams on which the peer asks this node, the oldest first. */
+  readonly #responders = new Set<Responder>()
+  readonly #quotas: RequestQuotas = { requests: new RequestQuota(), removals: new RequestQuota() }
+  /** Calls of {@link touch} that wait for an answer. */
+  #touches = 0
+  /** {@link Clock.now} when the peer was last heard on streams that have ended. */
+  #heardAt = -Infinity
+  /**
+   * When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on
+   * being told of removals.
+   */
+  #countedAt = -Infinity
+  /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
+  #triedAt = -Infinity
+  /** Whether the peer's host refused that attempt. */
+  #wasRefused = false
+  /** Set from the peer's goodbye until a moment after it has {@link ended}, which resolves it. */
+  #leaving: PromiseWithResolvers<void> | undefined
+  /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
+  #largeAgainAt = 0
+
+  constructor (id: string, peerId: PeerId, settings: PeerSettings) {
+    this.id = id
+    this.peerId = peerId
+    this.#settings = settings
+    this.#link = new Link(peerId, settings, {
+      onOpen: () => {
+        this.wasMet = true
+        this.#tried(settings.clock.now(), false)
+        settings.onStream(this)
+      },
+      onFailed: (since, isRefused) => { this.#tried(since, isRefused) },
+      onUnserved: err => { if (this.#leaving !== undefined) this.ended(err) },
+      onEnd: (reason, contactAt) => {
+        // see lastContact
+        if (contactAt !== undefined && this.#activeAt !== -Infinity) this.#heard(contactAt)
+        this.logViolation(reason)
+      },
+      onSilence: err => { this.cutOff(err) },
+      onSilent: () => { settings.onSilent?.(this) }
+    })
+  }
+
+  // ---- asking the peer ----
+
+  /** See {@link Other.get}. */
+  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): PendingGet {
+    const request = new PendingGet(this.id, group, keys, ask, receiver)
+    this.#send(request)
+    return request
+  }
+
+  /** As {@link get}, for one key. */
+  ask (group: string, key: string, ask: Ask, receiver: Receiver): void {
+    const { isOneOfMany = false, isOnlyThere = false, waits } = receiver
+    let isOpen = true
+    const failed = (_index: number, err: Error): void => {
+      if (!isOpen) return
+      isOpen = false
+      receiver.failed(err)
+    }
+    const answered = (_index: number, value: Value | undefined): void => {
+      isOpen = false
+      receiver.answered(value)
+    }
+    const request = new PendingGet(this.id, group, [key], ask, {
+      isOneOfMany,
+      isOnlyThere,
+      waits,
+      answered,
+      failed,
+      flush: () => {}
+    })
+    receiver.whenAborted(reason => {
+      request.fail(reason)
+    })
+    this.#send(request)
+  }
+
+  /** See {@link Other.fetch}. */
+  fetch (
+    group: string,
+    key: string,
+    ask: Ask,
+    { timeout, caller, waits = timeout === undefined ? undefined : 'briefly' }: FetchOptions = {}
+  ): Promise<Value | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<Value | undefined>()
+    const request = new PendingGet(this.id, group, [key], ask, {
+      answered: (_index, value) => { resolve(value) },
+      failed: (_index, err) => { reject(err) },
+      flush: () => {},
+      waits
+    })
+    caller?.whenAborted(reason => { request.fail(reason) })
+    if (timeout !== undefined) this.#failAfter(timeout, request, promise)
+    this.#send(request)
+    return promise
+  }
+
+  /** See {@link Other.call}. */
+  call<Question, Answer>(
+    message: Message<Question, Answer>,
+    question: Question,
+    options?: CallOptions
+  ): Promise<Answer> {
+    const call = new Call(message, question)
+    call.reachesGivenUp = options?.evenIfGivenUp ?? message.reachesGivenUp ?? false
+    if (options?.timeout !== undefined) this.#failAfter(options.timeout, call, call.answer)
+    this.#send(call)
+    return call.answer
+  }
+
+  /**
+   * Asks the peer whether it hears another member. A request on an open stream is not repeated on a new one: the peer
+   * may have died with that member. 'unheard' = the peer does not answer.
+   */
+  async probe (member: string, timeout: number): Promise<Probed | 'unheard'> {
+    const { open } = this.#link
+    const asking = open === undefined ? this.call(PROBE, member) : open.call(PROBE, member)
+    return within(this.#settings.clock, timeout, asking, () => 'unheard' as const).catch(() => 'unheard')
+  }
+
+  /** See {@link Other.touch}. */
+  async touch (): Promise<Lease | 'dead' | 'lost'> {
+    const known = this.lease ?? (this.isGone ? 'dead' : this.isSilent ? 'lost' : undefined)
+    if (known !== undefined) return known
+    this.#touches++
+    const err = await this.#ping()
+    // a stream breaks when a process dies, and only a new one finds that nobody is there
+    if (err instanceof ConnectionLostError && !this.isGone) await this.#ping()
+    this.#touches--
+    return this.lease ?? (this.isGone ? 'dead' : 'lost')
+  }
+
+  get isSought (): boolean {
+    return this.#touches > 0
+  }
+
+  /** @returns why the peer did not answer; undefined = it did */
+  #ping (): Promise<unknown> {
+    return this.call(PING, undefined).then(() => undefined, (err: unknown) => err)
+  }
+
+  /** Opens the stream, so that the first request does not wait for it. @throws PeerUnreachableError */
+  async connect (): Promise<void> {
+    await this.#link.requester()
+  }
+
+  #send (request: PendingRequest): void {
+    request.onUnanswered = this.#onUnanswered
+    const { open } = this.#link
+    if (open === undefined || this.#largeAgainAt > 0 || request.kind.isSince13 === true) {
+      void this.#sendWhenAble(request)
+    } else open.send(request)
+  }
+
+  async #sendWhenAble (request: PendingRequest): Promise<void> {
+    const link = this.#link
+    try {
+      if (request.mayBeLarge) this.#checkLarge()
+      const requester = link.open ?? await (request.reachesGivenUp ? link.reach() : link.requester())
+      if (request.kind.isSince13 === true && this.isLegacy) {
+        throw new UnsupportedProtocolError(`${this.id} runs version 0.1, which does not know ${request.kind.name}`)
+      }
+      requester.send(request)
+    } catch (err) {
+      request.reject(err as Error)
+    }
+  }
+
+  /**
+   * A stream can be lost although its peer is healthy: when both sides dialled at once, libp2p closes one of the two
+   * connections. So a request that was cut off is sent once more; every kind may be repeated.
+   */
+  readonly #onUnanswered = (request: PendingRequest, err: Error): void => {
+    const fail = (): void => { request.fail(err) }
+    if (err instanceof ConnectionLostError && !request.isLastTry && this.#settings.isStarted) {
+      request.isLastTry = true
+      // deferred: whoever has closed the stream may go on to end the one that is being opened
+      rightAfter(() => { this.#send(request) })
+    } else if (this.#leaving !== undefined && request instanceof Call) {
+      // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need
+      // not back off and ask again
+      void within(this.#settings.clock, CLOSING_TIME, this.#leaving.promise, () => {}).then(fail)
+    } else fail()
+  }
+
+  #failAfter (timeout: number, request: PendingRequest, answer: Promise<unknown>): void {
+    const { clock } = this.#settings
+    const timer = clock.setTimeout(() => { request.fail(new AbortError(`no answer within ${timeout} ms`)) }, timeout)
+    const clear = (): void => { clock.clearTimeout(timer) }
+    answer.then(clear, clear)
+  }
+
+  /**
+   * For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it.
+   */
+  avoidLarge (ms: number): void {
+    this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#settings.clock.now() + ms)
+  }
+
+  /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */
+  #checkLarge (): void {
+    const left = this.#largeAgainAt - this.#settings.clock.now()
+    if (left > BRIEF_FALLBACK) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
+    if (left > 0) throw new PeerUnreachableError(this.id, 'its connection has just been replaced')
+    this.#largeAgainAt = 0
+  }
+
+  // ---- the state of contact ----
+
+  /** See {@link Other.isLegacy}. */
+  get isLegacy (): boolean {
+    const { open, via } = this.#link
+    return open === undefined || via !== undefined ? this.#settings.isLegacy(this.id) : open.maxTags === FEW_TAGS
+  }
+
+  get maxTags (): number {
+    return this.#link.open?.maxTags ?? FEW_TAGS
+  }
+
+  /**
+   * The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values.
+   */
+  get lease (): Lease | undefined {
+    const lease = this.#link.open?.contact.provenLease
+    return lease?.isRunning(this.#settings.clock.now()) === true ? lease : undefined
+  }
+
+  /**
+   * The time up to which this node has certainly received all that the peer announced; undefined = never, or too
+   * long ago to know. Answers to our own requests count only while the peer has a stream to us, because when that opens
+   * we ask what we have missed. Otherwise: 1. we were apart, and missed a removal;
+   * 2. a ping of ours is answered; 3. the peer opens its stream. What we have missed is from before 2.
+   */
+  get lastContact (): number | undefined {
+    const inboundAt = this.#activeAt
+    const at =
+      inboundAt === -Infinity ? this.#heardAt : Math.max(inboundAt, this.#link.open?.contact.provenAt ?? -Infinity)
+    return at === -Infinity ? undefined : at
+  }
+
+  /** The peer has {@link ended}, or its host refused the last attempt to reach it; and it has not been heard since. */
+  get isGone (): boolean {
+    return this.#wasRefused && this.#triedAt >= (this.lastContact ?? -Infinity)
+  }
+
+  /** Records the outcome of an attempt, unless the peer was reached, or tried again, after that attempt began. */
+  #tried (since: number, isRefused: boolean): void {
+    if (since < this.#triedAt) return
+    this.#triedAt = since
+    this.#wasRefused = isRefused
+  }
+
+  /** The peer has not answered on a direct connection for a second or more. */
+  get isSilent (): boolean {
+    return this.#link.isSilent
+  }
+
+  /** There is a stream to the peer. */
+  get isAsked (): boolean {
+    return this.#link.open !== undefined
+  }
+
+  /** {@link Clock.now} when the oldest stream to or from the peer was opened; Infinity = there is none. */
+  get openSince (): number {
+    const [oldest] = this.#responders
+    return Math.min(this.#link.openSince, oldest?.openedAt ?? Infinity)
+  }
+
+  /**
+   * {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has
+   * just caught up. May be in the past.
+   */
+  get notifiedUntil (): number {
+    let at = this.#countedAt
+    for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
+    return at + LEASE
+  }
+
+  /** When the peer was last active on an inbound stream that is still open; −Infinity = never. */
+  get #activeAt (): number {
+    let at = -Infinity
+    for (const { activeAt } of this.#responders) at = Math.max(at, activeAt)
+    return at
+  }
+
+  #heard (at: number): void {
+    this.#heardAt = Math.max(this.#heardAt, at)
+  }
+
+  // ---- ending and resuming contact ----
+
+  /** The peer is connected again, or said to be well: it may be asked again, whatever failed before. */
+  reached (): void {
+    this.#tried(this.#settings.clock.now(), false)
+    this.#link.retry()
+  }
+
+  /** Called when a connection to the peer has opened. */
+  connected (): void {
+    this.wasMet = true
+    this.#settings.onConnected(this.id)
+    this.reached()
+    this.#link.goStraight()
+  }
+
+  /**
+   * The last connection was lost: closes the stream to the peer, unless it is relayed. A stream that is still opening
+   * is on a new connection.
+   */
+  disconnected (reason: Error): void {
+    this.wasMet = true
+    if (this.#leaving !== undefined) this.ended(reason)
+    else if (this.#link.via === undefined) this.#link.open?.close(reason)
+  }
+
+  /**
+   * Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes
+   * its connections, or takes no streams any more.
+   */
+  setLeaving (isLeaving: boolean): void {
+    this.#leaving = isLeaving ? Promise.withResolvers() : undefined
+  }
+
+  /**
+   * The peer has stopped for certain, and its copies are gone with it. So its lease ends now. Otherwise each removal of
+   * the next seconds would dial it, and ask all members about it; and where its address has vanished, as that of a
+   * container does, each removal would wait for the end of the lease.
+   */
+  ended (reason: Error): void {
+    const leaving = this.#leaving
+    leaving?.resolve()
+    // a process that stops may connect once more. Whoever comes later under its id has not said goodbye
+    if (leaving !== undefined) {
+      this.#settings.clock.setTimeout(() => {
+        if (this.#leaving === leaving) this.#leaving = undefined
+      }, CLOSING_TIME)
+    }
+    this.#link.ended(reason)
+    this.#endOwn(reason)
+    this.#countedAt = -Infinity
+    this.#tried(this.#settings.clock.now(), true)
+  }
+
+  /**
+   * Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals.
+   */
+  endStreams (reason: Error): void {
+    this.#link.end(reason)
+    this.#endOwn(reason)
+  }
+
+  /**
+   * Ends all contact at once: nothing is answered any more, and for a while nothing asked, unless the peer opens a
+   * stream. The connection stays: a peer that is only slow would have to make a new one, which costs both sides more
+   * than the work that it was slow at.
+   *
+   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be told to a member
+   * that is cut off; 2. that member is back, and both open streams; 3. the removal of 1. times out. If the new streams
+   * ended as well, a steady flow of removals would keep a merely busy member apart for ever
+   */
+  avoid (reason: Error, since = Infinity): void {
+    if (this.openSince > since) return
+    this.#link.avoid(reason)
+    this.#endOwn(reason)
+  }
+
+  /** Like {@link avoid}, but cuts the connections too: the peer is frozen, or gone. */
+  cutOff (reason: Error): void {
+    this.avoid(reason)
+    this.#settings.dialler.abort(this.peerId, reason)
+  }
+
+  /** Ends the leases that the peer may hold from this node. The peer then opens a new stream. */
+  endLeases (reason: Error): void {
+    for (const responder of this.#responders) if (responder.activeAt !== -Infinity) responder.close(reason)
+  }
+
+  /** Called when the node stops. Rejects all pending requests. */
+  stop (reason: Error): void {
+    this.#leaving?.resolve()
+    this.#leaving = undefined
+    this.#link.stop(reason)
+    this.#endOwn(reason)
+  }
+
+  #endOwn (reason: Error): void {
+    for (const responder of this.#responders) responder.close(reason)
+  }
+
+  // ---- answering the peer ----
+
+  /** The peer has opened a stream for requests. */
+  accept (stream: Stream): void {
+    // the stream was lost while libp2p set it up, so no close event will come
+    if (stream.status !== 'open') return
+    const contactBefore = this.lastContact
+    this.reached()
+    saveWindowUpdates(stream)
+    sendShortly(stream)
+    const { onPeer, onStream } = this.#settings
+    const responder: Responder = new Responder({
+      stream,
+      peer: this.id,
+      quotas: this.#quotas,
+      ready: onPeer(this.id),
+      contactBefore,
+      onClose: reason => { this.#ended(responder, reason) }
+    }, this.#settings)
+    this.#responders.add(responder)
+    onStream(this)
+    if (this.#responders.size <= MAX_PEER_STREAMS) return
+    // the oldest stream is the likeliest to be on a connection that has died unnoticed
+    const [oldest] = this.#responders
+    oldest?.close(new ConnectionLostError(`more than ${MAX_PEER_STREAMS} streams for requests`))
+  }
+
+  /**
+   * Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it,
+   * and counts on being told of removals.
+   */
+  #ended (responder: Responder, reason: Error): void {
+    this.logViolation(reason)
+    const { activeAt, caughtUpAt } = responder
+    this.#heard(activeAt)
+    this.#countedAt = Math.max(this.#countedAt, activeAt, caughtUpAt)
+    this.#responders.delete(responder)
+  }
+
+  /** Logs an error that has ended a stream or a connection, if the peer broke the protocol. */
+  logViolation (err: unknown): void {
+    if (err instanceof ProtocolViolationError) this.#settings.log.error('cutting off %s: %s', this.id, err.message)
+  }
+
+  // ---- forgetting the peer ----
+
+  /**
+   * {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still
+   * matters, such as a stream or a lease.
+   */
+  get silentSince (): number | undefined {
+    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#settings.clock.now()) return undefined
+    return this.#heardAt
+  }
+}

@@ -1,0 +1,130 @@
+// A request for the values of some keys. Every get of another member's key passes here, so it uses no promise, and
+// nothing for each key but one number.
+
+import { RPC, begin, finish, traceOf } from '../observability/tracing.js'
+import { FrameType, readBare, readValue } from './wire/frames.js'
+import { PendingRequest, notOpen } from './pending-request.js'
+import { ProtocolViolationError } from '../api/errors.js'
+import { toError } from './wire/remote-failure.js'
+import type { RpcTrace } from '../observability/tracing.js'
+import type { PeerId } from '@libp2p/interface'
+import type { Lease } from '../store/lease.js'
+import type { Ask } from './wire/ask.js'
+import type { Failure } from './wire/frames.js'
+import type { GetReceiver } from './port.js'
+import type { Outbox } from './outbox.js'
+
+/** The states of a key. A cancelled key has been sent, and its id stays taken until the answer comes. */
+const WANTED = 0
+const CANCELLED = 1
+const CLOSED = 2
+
+export class PendingGet extends PendingRequest {
+  readonly kind: PendingRequest['kind']
+  readonly waits: GetReceiver['waits']
+  readonly mayBeLarge: boolean
+  readonly #group: string
+  readonly #keys: readonly string[]
+  readonly #ask: Ask
+  readonly #receiver: GetReceiver
+  readonly #states: number[]
+  /** Set only while requests are traced. */
+  #trace: RpcTrace | undefined
+  /** The first error of any key, for the trace. */
+  #error: Error | undefined
+  /** Set while the request is open on a stream. */
+  #outbox: Outbox | undefined
+
+  constructor (peer: string, group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver) {
+    super()
+    this.kind = { name: nameOf(ask, keys.length > 1), quota: 'requests' }
+    this.waits = receiver.waits
+    this.isOneOfMany = receiver.isOneOfMany === true
+    this.mayBeLarge = receiver.isOnlyThere !== true
+    this.left = keys.length
+    this.#group = group
+    this.#keys = keys.slice()
+    this.#ask = ask
+    this.#receiver = receiver
+    this.#states = new Array<number>(keys.length).fill(WANTED)
+    if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
+  }
+
+  /** Nobody waits for a key any more: the peer is told so, and the receiver hears nothing more of it. */
+  cancel (index: number, reason: Error): void {
+    if (this.#states[index] !== WANTED) return
+    this.#error ??= reason
+    if (this.#outbox === undefined) {
+      this.#close(index)
+      return
+    }
+    this.#states[index] = CANCELLED
+    this.#outbox.frames.frame(FrameType.cancel, this.id + index)
+    this.#outbox.flushSoon()
+  }
+
+  /** Writes each run of keys that are still wanted; on the first try that is usually all of them. */
+  write (outbox: Outbox): void {
+    const states = this.#states
+    for (let from = states.indexOf(WANTED), to; from >= 0; from = states.indexOf(WANTED, to)) {
+      to = states.indexOf(CLOSED, from)
+      if (to < 0) to = states.length
+      outbox.frames.get(this.id + from, this.#ask, this.#group, this.#keys.slice(from, to), this.#trace?.carrier)
+    }
+    this.#outbox = outbox
+  }
+
+  settle (index: number, answer: Buffer | Failure, lease: Lease, peer: PeerId): void {
+    const state = this.#states[index] ?? CLOSED
+    if (state === CLOSED) throw notOpen(this.id + index)
+    if (answer instanceof Uint8Array) {
+      const value = answer[0] === FrameType.value ? readValue(answer, lease) : readMiss(answer)
+      this.#close(index)
+      if (state === WANTED) this.#receiver.answered(index, value)
+      return
+    }
+    const err = toError(answer, this.#group, this.#keys[index] as string, peer)
+    this.hasFailed = true
+    this.#error ??= err
+    this.#close(index)
+    if (state === WANTED) this.#receiver.failed(index, err)
+  }
+
+  override flush (): void {
+    this.#receiver.flush()
+  }
+
+  override reject (err: Error): void {
+    this.#outbox = undefined
+    for (const [index, state] of this.#states.entries()) if (state === CANCELLED) this.#close(index)
+    super.reject(err)
+  }
+
+  fail (err: Error): void {
+    if (!this.#states.includes(WANTED)) return
+    for (const [index, state] of this.#states.entries()) {
+      if (state !== WANTED) continue
+      this.cancel(index, err)
+      this.#receiver.failed(index, err)
+    }
+    this.flush()
+  }
+
+  #close (index: number): void {
+    this.#states[index] = CLOSED
+    if (--this.left === 0 && this.#trace !== undefined) finish(RPC, this.#trace, this.#error)
+  }
+}
+
+/** The name of a request in metrics. */
+function nameOf (ask: Ask, isMany: boolean): string {
+  if (ask.startsWith('moved')) return isMany ? 'take_many' : 'moved'
+  return ask === 'look' ? ask : isMany ? 'get_many' : 'get'
+}
+
+function readMiss (frame: Buffer): undefined {
+  if (frame[0] !== FrameType.miss) {
+    throw new ProtocolViolationError(`a frame of type ${frame[0]} where the answer to a GET belongs`)
+  }
+  readBare(frame)
+}

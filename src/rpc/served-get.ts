@@ -1,0 +1,164 @@
+// A peer's request for the values of some keys, and the means to answer each key, at once or later.
+
+import { SERVE, traceOf, traced } from '../observability/tracing.js'
+import { FrameType } from './wire/frames.js'
+import { toFailure } from './wire/remote-failure.js'
+import type { Carrier } from '../observability/tracing.js'
+import type { Ask, Value } from './wire/ask.js'
+import type { Outbox } from './outbox.js'
+import type { RequestQuotas } from './request-quota.js'
+
+/** Answers the keys of a GET, at once or later. If it throws or rejects, all keys that are still open fail. */
+export type GetHandler = (request: ServedGet) => void | Promise<void>
+
+/** What a request needs of the stream that it came on. */
+export interface ReplyStream {
+  /** The peer id of the other end. */
+  readonly peer: string
+  /** The most tags of a value that the other end can read. */
+  readonly maxTags: number
+  readonly isClosed: boolean
+  readonly outbox: Outbox
+  readonly quotas: RequestQuotas
+  /** The requests that have open keys between two turns, by the id of their first key. */
+  readonly gets: Map<number, ServedGet>
+}
+
+/** The memory that a key takes besides its characters, about. */
+const KEY_OVERHEAD = 32
+
+export class ServedGet {
+  /** The id of the first key; the others follow it. */
+  readonly id: number
+  /** The member that asks. */
+  readonly peer: string
+  readonly ask: Ask
+  readonly group: string
+  readonly keys: readonly string[]
+  /** How many keys are neither answered nor cancelled. */
+  open: number
+  /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
+  onCancel: ((index: number, reason: Error) => void) | undefined
+  readonly #stream: ReplyStream
+  readonly #carrier: Carrier | undefined
+  readonly #isOpen: boolean[]
+  /** What the keys count in the peer's quota, until the last one is answered. */
+  #bytes = 0
+  /** The request has outlasted its turn, at whose end the stream would have been flushed. */
+  #isDeferred = false
+  /** Ends the trace, if there is one. */
+  #traced: PromiseWithResolvers<void> | undefined
+  #firstFailure: { err: unknown } | undefined
+
+  /** Counts the keys in the peer's quota, or refuses them all. @param carrier - the peer's trace context */
+  constructor (stream: ReplyStream, id: number, ask: Ask, group: string, keys: readonly string[], carrier?: Carrier) {
+    this.#stream = stream
+    this.id = id
+    this.peer = stream.peer
+    this.ask = ask
+    this.group = group
+    this.keys = keys
+    this.#carrier = carrier
+    for (const { length } of keys) this.#bytes += KEY_OVERHEAD + length
+    const refusal = stream.quotas.requests.admit(keys.length, this.#bytes)
+    this.#isOpen = new Array<boolean>(keys.length).fill(refusal === undefined)
+    this.open = refusal === undefined ? keys.length : 0
+    if (refusal !== undefined) for (const index of keys.keys()) stream.outbox.frames.failed((id + index) >>> 0, refusal)
+  }
+
+  // ---- for the handler ----
+
+  /** Whether a key still waits for its answer. */
+  isOpen (index: number): boolean {
+    return this.#isOpen[index] === true
+  }
+
+  /**
+   * Answers a key, unless it is answered or cancelled already. Never throws.
+   * @param value - undefined = a miss. It is not kept; see {@link FrameWriter} for which bytes are copied
+   */
+  answer (index: number, value: Value | undefined): void {
+    if (this.#isOpen[index] !== true) return
+    const { isClosed, maxTags, outbox } = this.#stream
+    const id = (this.id + index) >>> 0
+    const sent = value !== undefined && value.tags.length > maxTags ? this.#withoutTags(value) : value
+    try {
+      if (!isClosed && sent === undefined) outbox.frames.frame(FrameType.miss, id)
+      if (!isClosed && sent !== undefined) outbox.frames.value(id, sent)
+    } catch (err) {
+      this.fail(index, err)
+      return
+    }
+    this.#close(index)
+  }
+
+  /** As {@link answer}, with an error. */
+  fail (index: number, err: unknown): void {
+    if (this.#isOpen[index] !== true) return
+    this.#firstFailure ??= { err }
+    if (!this.#stream.isClosed) this.#stream.outbox.frames.failed((this.id + index) >>> 0, toFailure(err))
+    this.#close(index)
+  }
+
+  /** Fails all keys that are still open. */
+  failAll (err: unknown): void {
+    for (const index of this.keys.keys()) this.fail(index, err)
+  }
+
+  // ---- for the stream ----
+
+  /** Hands the request to the handler. */
+  start (handle: GetHandler): void {
+    if (!SERVE.start.hasSubscribers) {
+      this.#run(handle)
+      return
+    }
+    const { promise } = this.#traced = Promise.withResolvers()
+    const work = (): Promise<void> => {
+      this.#run(handle)
+      return promise
+    }
+    // the peer has been sent the error
+    traced(SERVE, work, traceOf(this.peer, this.group, this.keys, this.ask, this.#carrier)).catch(() => {})
+  }
+
+  /** Keeps a request with open keys beyond this turn. */
+  defer (): void {
+    this.#isDeferred = true
+    this.#stream.gets.set(this.id, this)
+  }
+
+  /** Fails a key that nobody waits for, and tells the handler. */
+  cancel (index: number, reason: Error): void {
+    if (this.#isOpen[index] !== true) return
+    this.fail(index, reason)
+    this.onCancel?.(index, reason)
+  }
+
+  #run (handle: GetHandler): void {
+    try {
+      handle(this)?.catch((err: unknown) => { this.failAll(err) })
+    } catch (err) {
+      this.failAll(err)
+    }
+  }
+
+  /** A peer that cannot read the tags must not keep the value, for it would miss their removal. */
+  #withoutTags (value: Value): Value | undefined {
+    const { ask } = this
+    if (ask === 'get' || ask === 'forwarded') return { ...value, tags: [], mayKeep: false }
+    return ask === 'load' || ask === 'reload' ? { ...value, tags: [], mayKeep: false, ttl: 0 } : undefined
+  }
+
+  #close (index: number): void {
+    const { quotas, outbox, gets } = this.#stream
+    this.#isOpen[index] = false
+    quotas.requests.open--
+    if (this.#isDeferred) outbox.flushSettled()
+    if (--this.open > 0) return
+    quotas.requests.release(0, this.#bytes)
+    if (this.#isDeferred) gets.delete(this.id)
+    if (this.#firstFailure === undefined) this.#traced?.resolve()
+    else this.#traced?.reject(this.#firstFailure.err)
+  }
+}

@@ -1,0 +1,119 @@
+// Writes the fields of a frame one after the other, into a buffer that grows.
+
+import { MAX_PACKED_BYTES } from '../../util/constants.js'
+
+/** Up to this length, a loop writes a text more quickly than a call into Node does. */
+const MAX_LOOPED = 32
+export const ASCII_END = 128
+
+/** Writes a text as UTF-8. The buffer must have room for it. @returns its length in bytes */
+function writeText (buffer: Buffer, text: string, at: number): number {
+  const { length } = text
+  if (length > MAX_LOOPED) return buffer.write(text, at)
+  for (let i = 0; i < length; i++) {
+    const letter = text.charCodeAt(i)
+    if (letter >= ASCII_END) return buffer.write(text, at)
+    buffer[at + i] = letter
+  }
+  return length
+}
+
+const FIRST_BYTES = 128
+
+export class FieldWriter {
+  #buffer: Buffer
+  #end = 0
+
+  /** @param bytes - the expected size */
+  constructor (bytes = FIRST_BYTES) {
+    this.#buffer = Buffer.allocUnsafe(bytes)
+  }
+
+  /** What was written: a view. */
+  get bytes (): Buffer {
+    return this.#buffer.subarray(0, this.#end)
+  }
+
+  /** Starts again. A frame may still refer to long contents, so their buffer is not reused. */
+  clear (): this {
+    if (this.#end > MAX_PACKED_BYTES) this.#buffer = Buffer.allocUnsafe(FIRST_BYTES)
+    this.#end = 0
+    return this
+  }
+
+  u8 (value: number): this {
+    this.#reserve(1)
+    this.#end = this.#buffer.writeUInt8(value, this.#end)
+    return this
+  }
+
+  u16 (value: number): this {
+    this.#reserve(2)
+    this.#end = this.#buffer.writeUInt16BE(value, this.#end)
+    return this
+  }
+
+  u32 (value: number): this {
+    this.#reserve(4)
+    this.#end = this.#buffer.writeUInt32BE(value, this.#end)
+    return this
+  }
+
+  f64 (value: number): this {
+    this.#reserve(8)
+    this.#end = this.#buffer.writeDoubleBE(value, this.#end)
+    return this
+  }
+
+  /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
+  shortText (text: string): this {
+    this.#reserve(1 + text.length * 3)
+    const bytes = writeText(this.#buffer, text, this.#end + 1)
+    this.#end = this.#buffer.writeUInt8(bytes, this.#end) + bytes
+    return this
+  }
+
+  /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
+  text (text: string): this {
+    this.#reserve(2 + text.length * 3)
+    const bytes = writeText(this.#buffer, text, this.#end + 2)
+    this.#end = this.#buffer.writeUInt16BE(bytes, this.#end) + bytes
+    return this
+  }
+
+  /** Bytes behind their length in 32 bits. */
+  longBytes (bytes: Uint8Array): this {
+    this.u32(bytes.byteLength).#reserve(bytes.byteLength)
+    this.#buffer.set(bytes, this.#end)
+    this.#end += bytes.byteLength
+    return this
+  }
+
+  /**
+   * Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as
+   * long.
+   */
+  texts (texts: readonly string[]): this {
+    const all = texts.join('')
+    this.#reserve(6 + 2 * texts.length + 3 * all.length)
+    const buffer = this.#buffer
+    let at = buffer.writeUInt16BE(texts.length, this.#end)
+    for (const { length } of texts) {
+      buffer[at] = length >>> 8
+      buffer[at + 1] = length
+      at += 2
+    }
+    const bytes = buffer.write(all, at + 4)
+    buffer.writeUInt32BE(bytes, at)
+    this.#end = at + 4 + bytes
+    return this
+  }
+
+  #reserve (bytes: number): void {
+    const needed = this.#end + bytes
+    if (needed <= this.#buffer.length) return
+    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length))
+    this.#buffer.copy(grown, 0, 0, this.#end)
+    this.#buffer = grown
+  }
+}

@@ -1,0 +1,92 @@
+// The queue of frames that are too long to be sent at once.
+
+import { MAX_LONG_BYTES } from '../../util/constants.js'
+import { OverloadedError } from '../../api/errors.js'
+import { PIECE_BYTES } from './frames.js'
+import type { ByteBudget } from './byte-budget.js'
+
+interface LongFrame {
+  readonly id: number
+  /** The bytes that are not sent yet. */
+  parts: Uint8Array[]
+  left: number
+}
+
+/** The next bytes of a frame, and how many follow them. */
+interface Piece { readonly id: number, readonly left: number, readonly parts: readonly Uint8Array[] }
+
+/**
+ * Sends long frames piece by piece, so that short ones do not wait for them. It sends one at a time, so that the
+ * receiver has only one to put together, and picks the shortest waiting frame next.
+ */
+export class LongFrames {
+  /** Bytes that are left to send. */
+  byteLength = 0
+  readonly #budget: ByteBudget
+  #current: LongFrame | undefined
+  /** The shortest last. */
+  readonly #waiting: LongFrame[] = []
+
+  /** @param budget - shared by all streams of the node */
+  constructor (budget: ByteBudget) {
+    this.#budget = budget
+  }
+
+  /** @throws OverloadedError when too many bytes are queued to add a frame of this length */
+  checkBudget (length: number): void {
+    const { byteLength } = this
+    if (byteLength > 0 && byteLength + length > MAX_LONG_BYTES) {
+      throw new OverloadedError(`${byteLength} bytes of large values wait for one peer`)
+    }
+    if (!this.#budget.has(length)) {
+      throw new OverloadedError(`${this.#budget.taken} bytes of large values wait for all peers`)
+    }
+  }
+
+  /** @param parts - type, id and rest of the frame, not copied */
+  add (id: number, parts: Uint8Array[]): void {
+    const left = parts.reduce((sum, part) => sum + part.byteLength, 0)
+    const at = this.#waiting.findIndex(frame => frame.left <= left)
+    this.#waiting.splice(at === -1 ? this.#waiting.length : at, 0, { id, parts, left })
+    this.#add(left)
+  }
+
+  /** Drops a frame, unless its first part was sent already. @returns whether it did */
+  drop (id: number): boolean {
+    const at = this.#waiting.findIndex(frame => frame.id === id)
+    const [frame] = at === -1 ? [] : this.#waiting.splice(at, 1)
+    if (frame !== undefined) this.#add(-frame.left)
+    return frame !== undefined
+  }
+
+  /** Drops all frames, including the one being sent. */
+  dropAll (): void {
+    this.#add(-this.byteLength)
+    this.#current = undefined
+    this.#waiting.length = 0
+  }
+
+  next (): Piece | undefined {
+    const frame = this.#current ??= this.#waiting.pop()
+    if (frame === undefined) return undefined
+    const { id } = frame
+    let space = PIECE_BYTES
+    const parts: Uint8Array[] = []
+    while (space > 0 && frame.parts[0] !== undefined) {
+      const part = frame.parts[0]
+      parts.push(part.subarray(0, space))
+      if (part.byteLength > space) frame.parts[0] = part.subarray(space)
+      else frame.parts.shift()
+      space -= Math.min(space, part.byteLength)
+    }
+    frame.left -= PIECE_BYTES - space
+    this.#add(space - PIECE_BYTES)
+    if (frame.left === 0) this.#current = undefined
+    return { id, left: frame.left, parts }
+  }
+
+  #add (bytes: number): void {
+    this.byteLength += bytes
+    this.#budget.taken += bytes
+  }
+}
