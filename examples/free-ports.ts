@@ -1,12 +1,12 @@
-// Ports for the processes that the examples start. In production it is the same fixed port on every host.
+// Finds ports for the processes that the examples start. In production, every host uses the same fixed port.
 
 import { createServer } from 'node:net'
 
-/** Below those that systems give out by themselves: else another program may be given one before it is used. */
+/** Below the ephemeral range, so that the system does not give the port to another program before it is used. */
 const FIRST = 20_000
 const COUNT = 10_000
 
-/** Ports that nobody uses at the moment. */
+/** Returns ports that are currently unused. */
 export async function freePorts (count: number): Promise<number[]> {
   const ports = new Set<number>()
   while (ports.size < count) ports.add(await freePort())

@@ -51,7 +51,7 @@ describe('the documents', () => {
   })
 
   it('name tests of each threat that there are', () => {
-    const named = [...read('security.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
+    const named = [...read('internals/reliability.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
     expect(named.length).to.be.greaterThan(20)
     expect(named.filter(file => !existsSync(new URL(`../${file}`, import.meta.url)))).to.deep.equal([])
   })

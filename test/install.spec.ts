@@ -14,7 +14,7 @@ import { leaveOut } from './support/leave-out.js'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const start = promisify(execFile)
-const CLUSTER = "cluster: 'reports'"
+const DEFAULTS = 'createGroupcache()'
 const PROGRAM = /```js\n(.*?making report.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
 const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string, exports: object }
 const TARBALL = `./groupcache-${version}.tgz`
@@ -63,16 +63,16 @@ describe('installed into an empty folder', function () {
   }
 
   async function works (): Promise<void> {
-    if (PROGRAM?.includes(CLUSTER) !== true) throw new Error(`README.md has no first program with ${CLUSTER}`)
-    // an example that runs meanwhile has the same name for its cluster
-    await writeFile(join(folder, 'report.mjs'), PROGRAM.replace(CLUSTER, `cluster: 'reports of ${process.pid}'`))
+    if (PROGRAM?.includes(DEFAULTS) !== true) throw new Error(`README.md has no first program with ${DEFAULTS}`)
+    // with the defaults, the program would look for members on the LAN
+    await writeFile(join(folder, 'report.mjs'), PROGRAM.replace(DEFAULTS, "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })"))
     const child = spawn(process.execPath, ['report.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
     const lines: string[] = []
     for await (const line of createInterface({ input: child.stdout })) {
       lines.push(line)
       if (line.startsWith('{')) child.kill('SIGINT')
     }
-    expect(lines).to.deep.equal(['no other process yet', 'making report 7', `{ id: '7', madeBy: ${child.pid} }`])
+    expect(lines).to.deep.equal(['making report 7', `{ id: '7', madeBy: ${child.pid} }`])
     const { stdout } = await start(join(folder, 'node_modules/.bin/groupcache'), ['--help'])
     expect(stdout).to.match(/serve/)
     const door = await start(process.execPath, ['--print', "typeof require('groupcache/side-door').createSideDoor"], { cwd: folder })

@@ -1,5 +1,5 @@
-# Alert rules for Prometheus: one alert for one trouble, and none for a deploy or a cache that is simply full. They take the members of one `job` for one cluster.
-# Each links to its paragraph of docs/troubleshooting.md, which any member with a side door has at /manual.
+# Alert rules for Prometheus: one alert for each problem, and none for a deploy or a cache that is merely full. They treat the members of one `job` as one cluster.
+# Each links to its section of docs/troubleshooting.md, which every member with an HTTP server also serves at /manual.
 groups:
   - name: groupcache
     rules:
@@ -17,7 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value | humanizePercentage }} of the gets of {{ $labels.job }} fail'
-          description: A loader, or what it asks, such as the database, is in trouble. `npx groupcache check` says which one, and why.
+          description: A loader or its source, such as the database, is failing. `npx groupcache check` says which one, and why.
           manual: /manual#a-loader-fails
 
       - alert: GroupcacheMemberMissing
@@ -27,7 +27,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} of the members of {{ $labels.job }} died and did not come back'
-          description: The others answer for its keys. Start it again, or say on the live page that it is not coming back.
+          description: The other members have taken over its keys. Start it again, or mark it on the live page as not coming back.
           manual: /manual#a-member-died
 
       - alert: GroupcacheMembersDisagree
@@ -39,7 +39,7 @@ groups:
           severity: critical
         annotations:
           summary: Members of {{ $labels.job }} see different clusters
-          description: Some cannot reach others, and answer each for itself.
+          description: Some members cannot reach the others, so they load and remove values separately.
           manual: /manual#a-process-finds-no-others
 
       - alert: GroupcacheMemoryTooSmall
@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: Group {{ $labels.group }} of {{ $labels.job }} has too little memory
-          description: '{{ $value | humanizePercentage }} of its gets load again what it has just dropped for room. Raise its maxBytes, or add members.'
+          description: '{{ $value | humanizePercentage }} of its gets reload values that it has just evicted. Raise its maxBytes, or add members.'
           manual: /manual#too-little-memory
 
       - alert: GroupcacheGetsSlow
@@ -62,5 +62,5 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value | humanizePercentage }} of the gets of {{ $labels.job }} take longer than a second'
-          description: Their loads take long. staleWhileRevalidate answers with old values meanwhile.
+          description: Their loads are slow. With staleWhileRevalidate, callers get stale values instead of waiting.
           manual: /manual#slow-gets

@@ -1,11 +1,11 @@
-// All nodes of a run: starts them, waits until they have found each other, spreads gets over them.
+// Manages the nodes of a run: starts them, waits until they have found each other, and spreads gets over them.
 
 import type { DatabaseAddress } from './database.js'
 import type { Source } from './messages.js'
 import { NodeProcess, type NodeListener } from './node-process.js'
 import { until } from './until.js'
 
-/** Milliseconds: starting takes each process a second of a core, which others may be using. */
+/** Milliseconds. Each process needs about a second of CPU time to start, and the machine may be busy. */
 const formDeadline = 180_000
 const dropDeadline = 60_000
 
@@ -44,7 +44,7 @@ export class Cluster {
     return added
   }
 
-  /** Until every living node sees all living nodes and no others. @throws Error that says what each saw instead */
+  /** Waits until every live node sees exactly the live nodes. @throws Error that says what each saw instead */
   async formed (): Promise<void> {
     const living = this.nodes.filter(node => node.state === 'starting' || node.state === 'running')
     const names = living.map(node => node.name).sort().join()
@@ -55,7 +55,7 @@ export class Cluster {
     })
   }
 
-  /** Until every other node has dropped the dead one; how long that took the slowest, in ms. */
+  /** Waits until all other nodes have dropped the dead one. Returns the milliseconds that the slowest took. */
   async dropped (dead: NodeProcess, killedAt: number): Promise<number> {
     const survivors = this.running
     await until(() => survivors.every(node => node.dropped.has(dead.name)), {
@@ -67,7 +67,7 @@ export class Cluster {
     return Math.max(...survivors.map(node => (node.dropped.get(dead.name) ?? Infinity) - killedAt))
   }
 
-  /** Asks running nodes for these cities, each city one node picked at random. */
+  /** Gets each of these cities from a randomly chosen running node. */
   get (ids: number[], from: Source, random: () => number): void {
     const running = this.running
     const parts = new Map<NodeProcess, number[]>(running.map(node => [node, []]))
@@ -78,13 +78,13 @@ export class Cluster {
     for (const [node, part] of parts) if (part.length > 0) node.get(part, from)
   }
 
-  /** Lets every node leave in order; the names of those whose process did not end by itself. */
+  /** Stops every node gracefully. Returns the names of those whose process did not exit by itself. */
   async stop (): Promise<string[]> {
     const ended = await Promise.all(this.running.map(async node => ({ node, alone: await node.stop() })))
     return ended.filter(({ alone }) => !alone).map(({ node }) => node.name)
   }
 
-  /** Whatever has happened: no process is left. */
+  /** Kills all remaining processes. */
   async end (): Promise<void> {
     await Promise.all(this.nodes.map(node => node.end()))
   }

@@ -1,4 +1,4 @@
-// Processes that stand for deployed ones run plain JavaScript: compiled once here, not by each process as it starts.
+// Compiles a program once, so that its processes run plain JavaScript, as deployed ones would.
 
 import { build } from 'esbuild'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 
 /**
  * @param source - a program in TypeScript
- * @returns the same as a file of the project, where its packages are found; it is gone when this process ends
+ * @returns the path of the compiled file. It is inside the project, so it finds its packages, and is deleted when this process exits
  */
 export async function compile (source: URL): Promise<string> {
   const folder = mkdtempSync(fileURLToPath(new URL('../../.tmp-', import.meta.url)))

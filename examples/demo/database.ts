@@ -1,4 +1,4 @@
-// The Postgres that the nodes load from: the embedded one, or the user's own by DATABASE_URL.
+// The Postgres that the nodes load from: the embedded one, or the user's own if DATABASE_URL is set.
 
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,7 +7,7 @@ import type { CityRow } from './dataset.js'
 import { endChild } from './end-child.js'
 import type { Source } from './messages.js'
 
-/** Milliseconds. PGlite takes two seconds of a core, which others may be using. */
+/** Milliseconds. PGlite needs about two seconds of CPU time to start, and the machine may be busy. */
 const startDeadline = 600_000
 const progressInterval = 2_000
 
@@ -32,7 +32,7 @@ export class Database {
   }
 
   /**
-   * @param onProgress - told now and then which part of the rows is in the database
+   * @param onProgress - called periodically with the fraction of rows that are inserted
    * @throws Error that says which database could not be reached, and why
    */
   static async start (rows: readonly CityRow[], onProgress: (part: number) => void, signal: AbortSignal): Promise<Database> {
@@ -40,7 +40,7 @@ export class Database {
     const embedded = own === undefined || own === '' ? await startEmbedded(signal) : undefined
     const url = embedded?.url ?? own ?? ''
     const pool = new pg.Pool({ connectionString: url, max: 2, connectionTimeoutMillis: 10_000 })
-    pool.on('error', () => {}) // an idle connection broke: the next query says so
+    pool.on('error', () => {}) // an idle connection broke; the next query reports any lasting problem
     const database = new Database(
       { url, schema: `groupcache_demo_${process.pid}` },
       embedded === undefined ? 'the Postgres of DATABASE_URL' : 'an embedded Postgres (PGlite)',
@@ -148,7 +148,7 @@ async function startEmbedded (signal: AbortSignal): Promise<{ url: string, serve
   }
 }
 
-/** Errors of refused connections have an empty message and say why in their parts. */
+/** The error for a refused connection has an empty message; the reasons are in its nested errors. */
 function reason (error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(reason).join(', ')
   return error instanceof Error ? error.message : String(error)

@@ -1,6 +1,6 @@
 // `npm run demo`: several Node.js processes share one cache in front of a Postgres, one of them is
-// killed half way, another joins, and every answer is compared with the data. See worker.ts for how
-// an application uses groupcache; everything else here is the stage it plays on.
+// killed halfway, another joins, and every answer is compared with the data. See worker.ts for how
+// an application uses groupcache; the other files only drive the demo.
 
 import { compile } from './compile.js'
 import { Database } from './database.js'
@@ -56,7 +56,7 @@ async function main (): Promise<number> {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => interrupt.abort(new Interrupted(signal)))
   }
-  process.stdout.on('error', error => interrupt.abort(error)) // nobody reads on, as in `npm run demo | head`
+  process.stdout.on('error', error => interrupt.abort(error)) // the reader has closed the pipe, as in `npm run demo | head`
   const view = new View(process.stdout)
   try {
     return await demo(options, view, interrupt.signal) ? 0 : 1

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 const patience = 8_000
 
 /**
- * Asks a process to end: by closing its channel, unless told otherwise. One that does not is killed.
+ * Asks a process to exit, by default by closing its channel. Kills it if it does not.
  *
  * @returns whether it ended by itself
  */

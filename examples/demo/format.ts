@@ -1,4 +1,4 @@
-// Numbers and tables as people read them.
+// Formats numbers and tables.
 
 export function count (value: number): string {
   return Math.round(value).toLocaleString('en-US')

@@ -1,4 +1,4 @@
-// What the driver and a node say to each other over the channel of `fork`.
+// The IPC messages between the driver and a node.
 
 import type { GroupStats } from 'groupcache'
 import type { DatabaseAddress } from './database.js'
@@ -28,7 +28,7 @@ export interface NodeSettings {
 
 /** Node to driver. */
 export type Report =
-  /** It has found the others: gets may come. */
+  /** The node has found the others, and accepts gets. */
   | { type: 'ready', page?: string }
   | { type: 'status', status: Status }
   | { type: 'answers', answers: Answer[] }

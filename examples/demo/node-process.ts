@@ -1,4 +1,4 @@
-// The driver's side of one node: the forked process, what was asked of it and what it last said.
+// The driver's view of one node: the forked process, its pending gets and its latest report.
 
 import { fork, type ChildProcess } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
@@ -10,7 +10,7 @@ const countDeadline = 60_000
 
 export interface NodeListener {
   answers (answers: Answer[]): void
-  /** The node ended without having been told to. */
+  /** The node exited without being told to. */
   died (reason: string): void
 }
 
@@ -41,12 +41,12 @@ export class NodeProcess {
       this.#stderr = (this.#stderr + text).slice(-4_000)
     })
     this.#child.on('message', (report: Report) => this.#hear(report))
-    this.#child.on('error', () => {}) // it has gone while a message was on its way; 'close' follows
+    this.#child.on('error', () => {}) // the process exited while a message was being sent; 'close' follows
     this.#child.on('close', (code, signal) => this.#closed(code, signal))
     this.#send({ type: 'start', settings })
   }
 
-  /** What the process wrote to stderr, its end at least. */
+  /** The last part of what the process wrote to stderr. */
   get stderr (): string {
     return this.#stderr.trim()
   }
@@ -59,7 +59,7 @@ export class NodeProcess {
   /** How many of the keys does `owner` own in this node's view? One question at a time. */
   async countOwned (ids: number[], owner: string, signal: AbortSignal): Promise<number> {
     const late = AbortSignal.timeout(countDeadline)
-    // listens before it asks: messages may come many at a time
+    // listen before asking, because several messages may arrive at once
     const counted = once(this.#counts, 'count', { signal: AbortSignal.any([signal, late]) }) as Promise<[number]>
     this.#send({ type: 'count-owned', ids, owner })
     try {
@@ -69,7 +69,7 @@ export class NodeProcess {
     }
   }
 
-  /** Power off: no goodbye, no last words. Resolves when all that it ever said has been heard. */
+  /** Kills the process with SIGKILL. Resolves when all its messages have been received. */
   async kill (): Promise<void> {
     this.state = 'killed'
     this.getsPerSecond = 0
@@ -78,13 +78,13 @@ export class NodeProcess {
     await ended
   }
 
-  /** Lets the node say goodbye. false: its process did not end by itself in time. */
+  /** Stops the node gracefully. Returns false if its process did not exit in time. */
   async stop (): Promise<boolean> {
     this.state = 'ended'
     return endChild(this.#child, () => this.#send({ type: 'stop' }))
   }
 
-  /** Gets rid of the process in whatever state it is. */
+  /** Ends the process, whatever its state. */
   async end (): Promise<void> {
     if (this.state !== 'killed') this.state = 'ended'
     await endChild(this.#child)
@@ -130,7 +130,7 @@ export class NodeProcess {
   #closed (code: number | null, signal: NodeJS.Signals | null): void {
     if (this.state === 'killed' || this.state === 'ended') return
     this.state = 'ended'
-    if (signal === 'SIGINT') return // Ctrl-C, before it could listen; the driver has heard it, too
+    if (signal === 'SIGINT') return // Ctrl-C arrived before the process had a handler; the driver got it too
     const how = signal === null ? `with code ${code}` : `by ${signal}`
     this.#listener.died(`${this.name} ended ${how}${this.stderr === '' ? '' : `:\n${this.stderr}`}`)
   }

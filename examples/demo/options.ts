@@ -1,4 +1,4 @@
-// The command line: what can be set, what it may be, and what it is when it is not set.
+// The command-line options, with their limits and defaults.
 
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -35,7 +35,7 @@ one of them is killed, and another one joins. To compare, the same reads go to t
                 a schema of its own there and drops it at the end.
 `
 
-/** What the command line asks for, or 'help'. @throws Error that names the option, what it must be and what it was */
+/** Returns the options, or 'help'. @throws Error that names the option, and the expected and the actual value */
 export function parseOptions (args: string[]): Options | 'help' {
   const { values } = parseArgs({
     args,

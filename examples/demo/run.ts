@@ -1,5 +1,5 @@
-// One run, start to end: the cluster forms and loads what will be asked for; then reads with the cache and the same reads
-// without it take turns, while a node is killed and another one joins.
+// One run of the demo. The cluster forms and loads the keys. Then the same reads run with and without the cache,
+// in turns, while one node is killed and another joins.
 
 import { spawn } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -11,22 +11,22 @@ import type { Source } from './messages.js'
 import { Tally } from './tally.js'
 import { seededRandom, Zipf } from './workload.js'
 
-/** When, as a part of the workload's time. */
+/** When it happens, as a fraction of the workload's duration. */
 const killAt = 0.5
 const joinAt = 0.65
-/** So many of the most populous cities are asked for. */
+/** How many of the most populous cities are requested. */
 const asked = 1_000
-/** Reads with the cache and without it take turns of so many milliseconds. */
+/** Milliseconds of each turn of reads, with or without the cache. */
 const turn = 500
 const askInterval = 20
 const countInterval = 500
 const answerDeadline = 30_000
-/** So long the one that has joined is asked at least. */
+/** The minimum time for which the new node gets requests. */
 const afterJoin = 2_000
 
 export interface Death {
   name: string
-  /** Keys asked for before, which it owned: what it had loaded for them is gone with it. */
+  /** Previously requested keys that it owned, whose values are lost with it. */
   keysLost: number
   /** Milliseconds until the last survivor had dropped it. */
   droppedAfter: number
@@ -37,7 +37,7 @@ export class Run {
   readonly tally: Tally
   /** The same reads, each with a query of its own. */
   readonly uncached: Tally
-  /** As the database counts them; a moment old while the run goes on. */
+  /** As counted by the database. It lags slightly while the run goes on. */
   queries = 0
   /** Those of `queries` that were made before reads were compared. */
   firstQueries = 0
@@ -51,10 +51,10 @@ export class Run {
   readonly #database: Database
   readonly #say: (event: string) => void
   readonly #signal: AbortSignal
-  /** Ends the run from inside, when a part of it fails or a node ends that should not. */
+  /** Aborts the run when a part of it fails, or a node exits unexpectedly. */
   readonly #failure = new AbortController()
   #startedAt: number | undefined
-  /** All has happened that was to happen: on a slow machine the process that joins is late, and is to be asked for something, too. */
+  /** Whether all planned events have happened. On a slow machine the new node is late, and must still get some requests. */
   #isOver = false
 
   constructor (program: string, options: Options, dataset: Dataset, database: Database, say: (event: string) => void, signal: AbortSignal) {
@@ -78,7 +78,7 @@ export class Run {
     return this.#startedAt === undefined ? 0 : performance.now() - this.#startedAt
   }
 
-  /** @throws Error when the run could not go on; the signal's reason when it was broken off */
+  /** @throws Error when the run could not continue; the signal's reason when it was aborted */
   async play (): Promise<void> {
     const { nodes, rate, seconds, seed, open } = this.#options
     const begun = performance.now()
@@ -116,20 +116,20 @@ export class Run {
     return from === 'cache' ? this.tally : this.uncached
   }
 
-  /** Until both have ended; when one fails, the other is broken off. */
+  /** Waits until both have ended. If one fails, the other is aborted. */
   async #together (...parts: Array<Promise<void>>): Promise<void> {
     await Promise.all(parts.map(part => part.catch((error: unknown) => this.#failure.abort(error))))
     this.#signal.throwIfAborted()
   }
 
-  /** Has every city that will be asked for loaded. This is no part of what readers wait. */
+  /** Loads every city that will be requested. This does not count towards the readers' latency. */
   async #fill (random: () => number): Promise<void> {
     const ids = this.#dataset.rows.slice(0, asked).map(({ id }) => id)
     for (let i = 0; i < ids.length; i += this.#perTurn) await this.#read(ids.slice(i, i + this.#perTurn), 'cache', random)
     this.tally.restart()
   }
 
-  /** So that whatever else the machine does meets both. Each is as often the first to read a city. */
+  /** Alternates, so that other load on the machine affects both equally. Each is the first to read a city equally often. */
   async #readInTurns (random: () => number): Promise<void> {
     const places = new Zipf(asked, random)
     const order: Source[] = this.#options.compare ? ['cache', 'database'] : ['cache']
@@ -144,7 +144,7 @@ export class Run {
     return Math.ceil(this.#options.rate * turn / 1000)
   }
 
-  /** Asks at the set rate, however long the answers take; then waits for the last ones. */
+  /** Sends gets at the set rate, however long they take, and then waits for the last answers. */
   async #read (ids: number[], from: Source, random: () => number): Promise<void> {
     const tally = this.#tallyOf(from)
     const begun = performance.now()

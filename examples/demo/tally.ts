@@ -1,4 +1,4 @@
-// Keeps count of a run, and compares every answer with the data.
+// Counts the gets of a run, and compares every answer with the data.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Dataset } from './dataset.js'
@@ -14,7 +14,7 @@ export class Tally {
   /** The first failure and the first wrong answer, in words. */
   readonly examples: string[] = []
   readonly distinct = new Set<number>()
-  /** Waited for no longer: what is answered from now on does not count. */
+  /** The run has stopped waiting, so later answers do not count. */
   isClosed = false
   readonly #took: number[] = []
   readonly #dataset: Dataset
@@ -23,7 +23,7 @@ export class Tally {
     this.#dataset = dataset
   }
 
-  /** What was asked before is no part of the figures; what failed or was wrong stays. */
+  /** Resets the figures, except for failures and wrong answers. */
   restart (): void {
     this.asked = this.open
     this.answered = this.cutOff = 0
@@ -69,7 +69,7 @@ export class Tally {
     return this.#took.reduce((sum, took) => sum + took, 0) / Math.max(1, this.#took.length)
   }
 
-  /** How long the given part of the gets took at most, in milliseconds: 0.5 for the median. */
+  /** A quantile of the gets' latency in milliseconds: 0.5 is the median. */
   quantile (part: number): number {
     const sorted = this.#took.toSorted((a, b) => a - b)
     return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? 0

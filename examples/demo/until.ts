@@ -1,4 +1,4 @@
-// Waiting for something to become true, with a deadline that says what did not.
+// Waits for a condition, with a deadline whose error says what did not happen.
 
 import { setTimeout as pause } from 'node:timers/promises'
 

@@ -1,4 +1,4 @@
-// What is said at the end, and whether the run counts as a success.
+// The final report, and whether the run counts as a success.
 
 import { count, duration, table } from './format.js'
 import type { Run } from './run.js'
@@ -7,7 +7,7 @@ import type { Tally } from './tally.js'
 /** Database queries allowed for each key: one, and a little for loads that the kill interrupted. */
 const queriesPerKey = 1.05
 const dropTarget = 2_000
-/** Milliseconds: a get takes a few where processes get the processor when they need it. */
+/** Milliseconds. A get takes only a few when the processes are not short of CPU time. */
 const busyMedian = 500
 
 export interface Verdict {
@@ -52,7 +52,7 @@ function check (good: boolean, claim: string): string {
   return `  ${good ? '✓' : '✗'} ${claim}`
 }
 
-/** What nobody asked for but somebody should know. */
+/** Remarks on anything unusual in the run. */
 function remarks (run: Run): string[] {
   const slow = run.tally.quantile(0.5)
   return [

@@ -1,5 +1,5 @@
-// What can be seen while the demo runs: in a terminal one screen redrawn in place, otherwise a line
-// now and then.
+// The demo's progress display: one screen that is redrawn in a terminal, or otherwise an occasional
+// line.
 
 import { styleText } from 'node:util'
 import { count, percent, table } from './format.js'
@@ -11,7 +11,7 @@ const lineInterval = 2_000
 const hideCursor = '\x1b[?25l'
 const showCursor = '\x1b[?25h'
 const clearBelow = '\x1b[J'
-/** Terminals that know it show the frame all at once. */
+/** Terminals that support this show the whole frame at once. */
 const [beginFrame, endFrame] = ['\x1b[?2026h', '\x1b[?2026l']
 
 type Style = Parameters<typeof styleText>[0]
@@ -29,7 +29,7 @@ export class View {
     if (out.isTTY) out.write(hideCursor)
   }
 
-  /** From now on shows how the run goes. */
+  /** Starts to show the run's progress. */
   follow (run: Run): void {
     this.#run = run
     this.#timer = this.#out.isTTY
@@ -37,7 +37,7 @@ export class View {
       : setInterval(() => { if (run.elapsed > 0 && !run.tally.isClosed) this.say(summary(run)) }, lineInterval)
   }
 
-  /** A line that stays. */
+  /** Prints a line that is not overwritten. */
   say (event: string): void {
     this.#erase()
     const time = `${((performance.now() - this.#begun) / 1000).toFixed(1).padStart(5)} s`
@@ -45,7 +45,7 @@ export class View {
     if (this.#out.isTTY) this.#redraw()
   }
 
-  /** Leaves the last state of the table on the screen, and the terminal as it was. Once is enough. */
+  /** Leaves the final table on the screen, and restores the terminal. Further calls do nothing. */
   close (): void {
     clearInterval(this.#timer)
     if (this.#isClosed || !this.#out.isTTY) return

@@ -13,14 +13,14 @@ const sampledKeys = Array.from({ length: 2_000 }, (_, i) => `sample-${i}`)
 
 async function start ({ name, cluster, members, database, hasPage }: NodeSettings): Promise<Node> {
   const pool = new pg.Pool({ connectionString: database.url, max: 3 })
-  pool.on('error', () => {}) // an idle connection broke: the next query says so
+  pool.on('error', () => {}) // an idle connection broke; the next query reports any lasting problem
 
   const cache = await createGroupcache({
     cluster,
     name,
-    discovery: [host()], // the processes of this machine; nothing leaves it
+    discovery: [host()], // finds the processes on this machine; nothing leaves it
     listen: ['/ip4/127.0.0.1/tcp/0'],
-    log: false // the demo tells who died
+    log: false // the demo reports deaths itself
   })
   const query = async (id: string, from: Source): Promise<City> => {
     const { rows } = await pool.query<{ city: City }>(`select ${database.schema}.city($1, $2) as city`, [id, from])
@@ -29,7 +29,7 @@ async function start ({ name, cluster, members, database, hasPage }: NodeSetting
   }
   const cities = cache.group<City>('cities', { load: id => query(id, 'cache') })
   const openDoor = (port: number): Promise<SideDoor> => createSideDoor({ cache, groups: { cities }, showValues: true, port })
-  // where groupcache top looks, or wherever there is room
+  // the default port, which groupcache top uses, or else any free port
   const door = hasPage ? await openDoor(4580).catch(() => openDoor(0)) : undefined
   const node = new Node(cache, cities, id => query(id, 'database'), pool, door)
   // A node that knows nobody yet owns every key, and would load them all itself.
@@ -40,7 +40,7 @@ async function start ({ name, cluster, members, database, hasPage }: NodeSetting
 class Node {
   readonly #cache: Groupcache
   readonly #cities: Group<City>
-  /** The loader, asked without the cache. */
+  /** The loader, called without the cache. */
   readonly #query: (id: string) => Promise<City>
   readonly #pool: pg.Pool
   readonly #door: SideDoor | undefined
@@ -68,7 +68,7 @@ class Node {
     return this.#door?.url
   }
 
-  /** Never rejects: the driver counts errors, it does not end for them. */
+  /** Never rejects: the driver counts errors, and continues. */
   async answer (id: number, from: Source): Promise<void> {
     const asked = performance.now()
     let answer: Answer
@@ -78,7 +78,7 @@ class Node {
     } catch (error) {
       answer = { id, from, took: performance.now() - asked, error: String(error) }
     }
-    // Answers of about the same time share a message.
+    // Answers that arrive at about the same time share a message.
     if (this.#answers.push(answer) === 1) setTimeout(() => this.#sendAnswers(), 10)
   }
 

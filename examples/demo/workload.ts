@@ -1,5 +1,5 @@
-// Which keys are asked for: a Zipf distribution, as real traffic has it. The city in place k of the
-// list is asked for in proportion to 1 / k^exponent: a few are asked for all the time, most hardly ever.
+// Chooses keys with a Zipf distribution, like real traffic. The city of rank k is requested in proportion
+// to 1 / k^exponent, so a few are requested constantly, and most hardly ever.
 
 const exponent = 1.1
 
@@ -14,9 +14,9 @@ export function seededRandom (seed: number): () => number {
   }
 }
 
-/** Picks places from 0 to `count` - 1 at random, the first ones most often. */
+/** Picks ranks from 0 to `count` - 1 at random, the lowest most often. */
 export class Zipf {
-  /** At k, the sum of the weights of the places 0 to k. */
+  /** Index k holds the sum of the weights of ranks 0 to k. */
   readonly #cumulative: Float64Array
   readonly #random: () => number
 
@@ -30,7 +30,7 @@ export class Zipf {
     }
   }
 
-  /** The first place whose cumulative weight exceeds a random part of the whole. */
+  /** The first rank whose cumulative weight exceeds a random fraction of the total. */
   next (): number {
     const total = this.#cumulative.at(-1) ?? 0
     const target = this.#random() * total

@@ -1,21 +1,21 @@
-# docker compose up: three containers of the app of ../kubernetes that share one cache.
+# docker compose up: three containers of the app in ../kubernetes, which share one cache.
 services:
   app:
     build: ../kubernetes
     environment:
       PORT: '8080'
       CACHE_PORT: '4001'
-      # this service's own name: compose's DNS server answers it with the addresses of all its containers
+      # this service's own name, which Compose's DNS resolves to the addresses of all its containers
       CACHE_HOSTNAME: app
       CACHE_SECRET_FILE: /run/secrets/cache
     secrets:
       - cache
-    # one for each container; a proxy in front of them is what one uses in production
+    # one port for each container; in production, put a proxy in front of them
     ports:
       - 127.0.0.1:8080-8082:8080
     deploy:
       replicas: 3
-    # the requests under way, and up to 5 s of handing over; 10 s otherwise
+    # time for the requests in progress and the hand-over; the default is 10 s
     stop_grace_period: 30s
     healthcheck:
       test: ['CMD', 'node', '-e', "fetch('http://127.0.0.1:8080/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]

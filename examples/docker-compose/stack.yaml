@@ -1,27 +1,27 @@
-# docker stack deploy --compose-file stack.yaml shop: the same on a swarm, which builds no images and publishes one port for all containers.
+# docker stack deploy --compose-file stack.yaml shop: the same app on a swarm, which builds no images and publishes one port for all containers.
 services:
   app:
     image: shop:1.0.0
     environment:
       PORT: '8080'
       CACHE_PORT: '4001'
-      # the name of a service is one address for all its containers here; tasks.NAME has a record for each
+      # on a swarm, a service's name is one virtual address; tasks.NAME has a record for each container
       CACHE_HOSTNAME: tasks.app
       CACHE_SECRET_FILE: /run/secrets/cache
     secrets:
       - cache
-    # at each host of the swarm, on all its interfaces
+    # published on all interfaces of every host in the swarm
     ports:
       - 8080:8080
     deploy:
       replicas: 3
       update_config:
-        # one comes, then one goes, and hands over what it has
+        # the new container starts first; then the old one hands over its values and stops
         order: start-first
         parallelism: 1
-        # the new one finds the others, and gets what is its own
+        # time for the new container to find the others and receive its values
         delay: 20s
-    # the requests under way, and up to 5 s of handing over; 10 s otherwise
+    # time for the requests in progress and the hand-over; the default is 10 s
     stop_grace_period: 30s
     # A container is listed in tasks.app only while it is healthy, so its health must not depend on finding the others.
     healthcheck:

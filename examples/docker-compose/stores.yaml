@@ -1,4 +1,4 @@
-# docker compose --file stores.yaml up: two stores keep the values, and any number of containers of the app, which keep none.
+# docker compose --file stores.yaml up: two stores keep the values, and the app's containers are client-only members.
 services:
   store:
     build: ../kubernetes
@@ -14,7 +14,7 @@ services:
       - cache
     deploy:
       replicas: 2
-    # up to 5 s of handing over to the other one
+    # time to hand over to the other store
     stop_grace_period: 15s
     healthcheck:
       test: ['CMD', 'node_modules/.bin/groupcache', 'status']
@@ -28,7 +28,7 @@ services:
       PORT: '8080'
       CACHE_PORT: '4001'
       CACHE_HOSTNAME: store
-      # it owns no keys, and nobody connects to it
+      # client-only: the app owns no keys, and needs no open cache port
       CACHE_WEIGHT: '0'
       CACHE_SECRET_FILE: /run/secrets/cache
     secrets:

@@ -1,4 +1,4 @@
-// Bytes that are expensive to compute: each document is compressed as well as brotli can, once for all nodes.
+// Caches bytes that are expensive to compute: each document is compressed at brotli's highest level, once for all members.
 
 import assert from 'node:assert/strict'
 import { readFile, readdir } from 'node:fs/promises'
@@ -9,21 +9,21 @@ import { bootstrap, bytes, createGroupcache } from 'groupcache'
 const DOCS = new URL('../../docs/', import.meta.url)
 const compress = promisify(brotliCompress)
 
-/** Who compressed what. */
+/** Which member compressed which document. */
 const computed: string[] = []
 
-/** In production each node is a process of its own; two in one show the same. */
+/** In production, each member is a separate process. Two members in one process behave the same. */
 async function startNode (name: string, seeds: string[] = []) {
   const cache = await createGroupcache({
     name,
     listen: ['/ip4/127.0.0.1/tcp/0'],
-    // In production: addresses of other hosts, or what docs/discovery.md has for where you are.
+    // In production, list the addresses of other hosts, or choose a source from docs/discovery.md.
     discovery: [bootstrap(seeds)]
   })
   const compressed = cache.group<Uint8Array>('brotli', {
-    codec: bytes(),          // the bytes as they are, on the wire and in memory
-    maxBytes: 256 * 2 ** 20, // main and hot cache together; what was used longest ago goes first
-    maxConcurrentLoads: 2,   // of the cores that this may take
+    codec: bytes(),          // stores and sends the bytes unchanged
+    maxBytes: 256 * 2 ** 20, // for owned values and local copies together
+    maxConcurrentLoads: 2,   // compression may use at most two cores
     load: async file => {
       computed.push(file)
       const text = await readFile(new URL(file, DOCS))
@@ -39,7 +39,7 @@ for (const { cache } of [a, b]) await cache.ready({ members: 2, signal: AbortSig
 
 const files = (await readdir(DOCS)).filter(file => file.endsWith('.md'))
 
-/** 20 readers at each node ask for every document at once. */
+/** 20 readers at each member ask for every document at once. */
 async function read (): Promise<{ bytes: number, milliseconds: number }> {
   const begin = performance.now()
   const answers = await Promise.all([a, b].flatMap(({ compressed }) =>

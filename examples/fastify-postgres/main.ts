@@ -1,5 +1,5 @@
-// Three instances of the shop before one PostgreSQL: a stampede without and with the cache, a list of a hundred products, and an update that all instances
-// see at once.
+// Runs three instances of the shop in front of one PostgreSQL: a stampede without and with the cache, a list of a hundred
+// products, and an update that all instances see at once.
 
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
@@ -14,13 +14,13 @@ import type { ChildProcess } from 'node:child_process'
 const INSTANCES = 3
 const REQUESTS = 300
 
-// nothing here takes longer, whatever goes wrong
+// a deadline for the whole example, in case something hangs
 setTimeout(() => { throw new Error('this took more than two minutes') }, 120_000).unref()
 
 const { DATABASE_URL } = process.env
 const server = DATABASE_URL === undefined || DATABASE_URL === '' ? await startPrivatePostgres() : undefined
 const url = new URL(server?.url ?? DATABASE_URL ?? '')
-// a schema of its own, which all connections use; a database of yours is left as it was
+// all connections use a temporary schema, so your own database is left unchanged
 const schema = `shop_${randomUUID().replaceAll('-', '')}`
 url.searchParams.set('options', `-c search_path=${schema}`)
 const db = new pg.Client(url.href)
@@ -71,7 +71,7 @@ async function demonstrate (instances: string[]): Promise<void> {
   assert.equal(await queries() - before, 1)
 }
 
-/** All requests at once, spread over the instances. */
+/** Sends all requests at once, spread over the instances. */
 async function stampede (instances: string[], path: string): Promise<{ queries: number, median: number, slowest: number }> {
   const before = await queries()
   const times = await Promise.all(Array.from({ length: REQUESTS }, async (_, i) => {
@@ -90,13 +90,13 @@ async function pageOf<T = { cents: number }> (address: string): Promise<T> {
   return await response.json() as T
 }
 
-/** How often the database has run a query, as it has counted itself. */
+/** How often a query has run, as counted by the database. */
 async function queries (of: 'page_queries' | 'list_queries' = 'page_queries'): Promise<number> {
   const { rows } = await db.query<{ count: string }>(`select case when is_called then last_value else 0 end as count from ${of}`)
   return Number(rows[0]?.count)
 }
 
-/** @returns where they listen for HTTP */
+/** @returns the instances' HTTP addresses */
 async function startInstances (): Promise<string[]> {
   const ports = await freePorts(INSTANCES)
   return Promise.all(ports.map(async (port, i) => {

@@ -1,5 +1,5 @@
-// A PostgreSQL server for as long as this process runs: in a temporary folder, behind a socket there, no port; from the binaries
-// that are installed.
+// Runs a temporary PostgreSQL server from the installed binaries, for as long as this process runs. It listens only on a
+// Unix socket in its temporary directory.
 
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,14 +15,14 @@ export interface PrivatePostgres {
 }
 
 /**
- * @param settings - more lines of postgresql.conf
+ * @param settings - extra lines for postgresql.conf
  * @throws Error that says what is missing, or why the server does not start
  */
 export async function startPrivatePostgres (settings: Record<string, string> = {}): Promise<PrivatePostgres> {
   const bin = binaries()
   const folder = mkdtempSync(join(tmpdir(), 'shop-'))
   try {
-    // PostgreSQL refuses to run as root; Debian's packages bring a user for it
+    // PostgreSQL refuses to run as root; Debian's packages create a user for it
     const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : {}
     if (user.uid !== undefined) chownSync(folder, user.uid, user.gid)
 
@@ -41,7 +41,7 @@ export async function startPrivatePostgres (settings: Record<string, string> = {
     return {
       url,
       stop: async () => {
-        // it waits for connections that are being closed: a pool's end() does not
+        // the server waits for connections that are still closing, which a pool's end() does not
         server.kill('SIGTERM')
         const late = setTimeout(() => { server.kill('SIGINT') }, 5_000)
         await exit
@@ -56,7 +56,7 @@ export async function startPrivatePostgres (settings: Record<string, string> = {
   }
 }
 
-/** The folder with initdb and postgres: on the PATH, or where Debian and Homebrew put them, which is not on it. */
+/** Finds the directory with initdb and postgres: on the PATH, or where Debian and Homebrew install them. */
 function binaries (): string {
   const versions = ['/usr/lib/postgresql', '/opt/homebrew/opt', '/usr/local/opt']
     .flatMap(root => existsSync(root) ? readdirSync(root).sort().reverse().map(name => join(root, name, 'bin')) : [])

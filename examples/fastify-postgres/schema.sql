@@ -15,7 +15,7 @@ insert into reviews select 1 + i % 200, 1 + i * 7 % 5, 'review ' || i || repeat(
 create index on reviews (product);
 analyze;
 
--- Count the runs of the queries below: a number taken is never given back.
+-- These count the runs of the queries below. A sequence is never rolled back.
 create sequence page_queries;
 create sequence list_queries;
 

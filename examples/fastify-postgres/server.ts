@@ -10,13 +10,13 @@ interface Page extends Product { stars: number, betterRated: number }
 const { DATABASE_URL, NAME = 'shop-1', INSTANCES = '1', CACHE_PORT = '0', SEEDS = '' } = process.env
 
 const db = new pg.Pool({ connectionString: DATABASE_URL, max: 10 })
-db.on('error', () => {}) // an idle connection broke: the next query says so
+db.on('error', () => {}) // an idle connection broke; the next query reports any lasting problem
 
 const cache = await createGroupcache({
   name: NAME,
   listen: [`/ip4/127.0.0.1/tcp/${CACHE_PORT}`],
-  // Three processes of one machine, by their ports. In production the instances are on hosts of their own and are found by
-  // dns() in Kubernetes or compose, or by a list of names: docs/discovery.md. Add a `secret` there.
+  // The three local processes are listed by their ports. In production, use dns() or a list of host names (see
+  // docs/discovery.md), and add a `secret`.
   discovery: [bootstrap(SEEDS.split(',').map(port => `/ip4/127.0.0.1/tcp/${port}`))]
 })
 
@@ -27,7 +27,7 @@ async function loadPage (id: string): Promise<Page | undefined> {
   return rows[0]?.page ?? undefined
 }
 
-// one query for all that are wanted and that no instance has
+// one query for all requested products that no instance has cached
 const products = cache.group<Product | undefined>('products', {
   loadMany: async ids => {
     const { rows } = await db.query<Product>('select * from products_of($1)', [ids])
@@ -46,7 +46,7 @@ app.get<{ Params: { id: number } }>('/products/:id', product, async ({ params },
 
 app.get('/products', () => products.getMany(Array.from({ length: 100 }, (_, i) => `${i + 1}`)))
 
-// a product page without the cache, to compare
+// the same page without the cache, for comparison
 app.get<{ Params: { id: number } }>('/uncached/products/:id', product, async ({ params }, reply) => {
   const page = await loadPage(`${params.id}`)
   return page ?? reply.code(404).send({ error: 'no such product' })
@@ -54,7 +54,7 @@ app.get<{ Params: { id: number } }>('/uncached/products/:id', product, async ({ 
 
 app.put<{ Params: { id: number }, Body: { cents: number } }>('/products/:id', product, async ({ params, body }) => {
   await db.query('update products set cents = $2 where id = $1', [params.id, body.cents])
-  // after the update: whoever asks from here on, at whichever instance, gets what is in the database now
+  // remove after the update, so that every later request, at any instance, gets the new price
   await Promise.all([pages, products].map(group => group.remove(`${params.id}`)))
   return { removed: true }
 })
@@ -64,7 +64,7 @@ app.addHook('onClose', async () => {
   await db.end()
 })
 
-// take traffic when the others are found, and also when they are not: this instance can do without
+// accept requests once the others are found, or without them, because this instance also works alone
 await cache.ready({ members: Number(INSTANCES), signal: AbortSignal.timeout(20_000) }).catch(() => {})
 process.send?.(await app.listen({ host: '127.0.0.1', port: 0 }))
 process.once('disconnect', () => { void app.close() })

@@ -1,12 +1,12 @@
-# Node 24 runs TypeScript as it is. An app has a package.json and a lock file of its own: COPY both, and RUN npm ci --omit=dev.
+# Node.js 24 runs TypeScript directly. A real app has its own package.json and lock file: COPY both, and RUN npm ci --omit=dev.
 FROM node:24-slim
 WORKDIR /app
-# The package is on no registry: who installs it from one by this name gets somebody else's. `npm pack` makes this file, see the README.
+# The package is not on npm, where this name may be somebody else's. `npm pack` creates this file; see the README.
 COPY groupcache-0.2.0.tgz ./
 RUN npm init --yes && npm pkg set type=module && npm install --no-audit --no-fund ./groupcache-0.2.0.tgz
 COPY server.ts ./
 ENV NODE_ENV=production
 USER node
 EXPOSE 8080 4001
-# not npm start: npm stands between Kubernetes' SIGTERM and the process
+# not npm start, because npm would get Kubernetes' SIGTERM instead of the app
 CMD ["node", "server.ts"]

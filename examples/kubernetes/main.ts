@@ -1,4 +1,4 @@
-// The app of the manifests on this machine: three of it, probed as Kubernetes would, and one of them replaced as a rolling update does.
+// Runs three instances of the app on this machine, probes them as Kubernetes would, and replaces one as a rolling update does.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -11,7 +11,7 @@ import type { ChildProcess } from 'node:child_process'
 const REPLICAS = 3
 const KEYS = 100
 
-// nothing here takes longer, whatever goes wrong
+// a deadline for the whole example, in case something hangs
 setTimeout(() => { throw new Error('this took more than two minutes') }, 120_000).unref()
 
 class Pod {
@@ -29,7 +29,7 @@ class Pod {
     process.on('exit', () => { this.#process.kill('SIGKILL') })
   }
 
-  /** What a path answers with; 0 = nothing is there. */
+  /** Requests a path. The status is 0 if nothing listens. */
   async status (path: string): Promise<number> {
     return fetch(this.#http + path).then(({ status }) => status, () => 0)
   }
@@ -75,12 +75,12 @@ const loads = await total('loads')
 console.log(`each has read ${KEYS} keys: ${loads} loads`)
 assert.equal(loads, KEYS)
 
-// maxSurge 1, maxUnavailable 0: one comes ...
+// maxSurge 1, maxUnavailable 0: the new pod starts first ...
 const fourth = startPod(REPLICAS)
 await fourth.joined(REPLICAS + 1)
 pods.push(fourth)
 console.log(`${fourth.name}: ready, one of ${(await fourth.stats()).members} members`)
-// ... and one goes
+// ... and then an old one stops
 const first = pods.shift()
 const lost = (await first?.stats())?.groups['squares']?.loads ?? NaN
 console.log(`${first?.name}: ended by ${await first?.terminate()}`)
@@ -88,7 +88,7 @@ console.log(`${first?.name}: ended by ${await first?.terminate()}`)
 for (const pod of pods) await pod.read()
 const again = await total('loads') - (loads - lost)
 console.log(`each has read ${KEYS} keys: ${again} loaded again`)
-assert(again <= KEYS / 10) // 0, unless this machine has much else to do
+assert(again <= KEYS / 10) // 0, unless this machine is very busy
 assert.deepEqual(await Promise.all(pods.map(pod => pod.terminate())), ['SIGTERM', 'SIGTERM', 'SIGTERM'])
 
 async function total (count: 'loads'): Promise<number> {

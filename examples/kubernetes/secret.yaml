@@ -1,4 +1,4 @@
-# What the secret looks like. Better made by kubectl than kept in a file: see the README. The app does not start with this one.
+# A template of the Secret. Create the real one with kubectl, as the README shows. The app refuses to start with this value.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -17,11 +17,11 @@ if (secret === undefined || secret.startsWith('replace me')) throw new Error('a 
 // It has no `name`, so that a new pod takes over the keys of the one that it replaces, and no other key moves.
 const cache = await createGroupcache({
   cluster: 'shop',
-  // 0: stores keep the values, and nobody has to reach this process
+  // with weight 0, stores keep the values, and this process needs no open cache port
   weight: Number(CACHE_WEIGHT),
   listen: CACHE_WEIGHT === '0' ? [] : [`/ip4/${CACHE_ADDRESS}/tcp/${CACHE_PORT}`],
   secret,
-  // every pod is a record of the headless service; a list of ports where there is none, as on a developer's machine
+  // the headless Service has a DNS record for each pod; on a developer's machine, a list of ports replaces it
   discovery: [CACHE_HOSTNAME === undefined
     ? bootstrap(CACHE_PEERS.split(',').map(port => `/ip4/127.0.0.1/tcp/${port}`))
     : dns({ hostname: CACHE_HOSTNAME, port: Number(CACHE_PORT) })]
@@ -48,8 +48,8 @@ async function answer (path: string): Promise<[number, unknown]> {
   }
 }
 
-// The pod takes traffic once it has found the others, so that it does not load what they have. The very first pod waits for a second.
+// The pod accepts requests once it has found the others, so that it does not load what they have. The very first pod waits for a second.
 await cache.ready({ members: 2, ifThere: true })
 
-// On SIGTERM the server answers the requests that it has, and the cache hands over its values.
+// On SIGTERM, the server finishes its requests, and the cache hands over its values.
 stopOnSignals(cache, { server: server.listen(Number(PORT)) })

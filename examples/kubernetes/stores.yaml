@@ -1,4 +1,4 @@
-# Two stores that keep the values of the app. In manifests/deployment.yaml, CACHE_HOSTNAME is shop-store.shop.svc.cluster.local then, and CACHE_WEIGHT '0'.
+# Two stores that keep the app's values. In manifests/deployment.yaml, set CACHE_HOSTNAME to shop-store.shop.svc.cluster.local, and CACHE_WEIGHT to '0'.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,9 +22,9 @@ metadata:
   namespace: shop
 spec:
   serviceName: shop-store
-  # one is replaced after the other, and hands its values over
+  # the stores are replaced one at a time, and each hands over its values
   replicas: 2
-  # ready means that a store answers: it needs time to meet the other one, before that one is told to end
+  # a new store is ready as soon as it answers, but needs time to find the other store before that one is stopped
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -59,7 +59,7 @@ spec:
               value: dns:shop-store.shop.svc.cluster.local:4001
             - name: GROUPCACHE_MAX_BYTES
               value: 4GB
-            # the same place on the ring after a restart
+            # a stable name gives the store the same keys after a restart
             - name: GROUPCACHE_NAME
               valueFrom:
                 fieldRef:
@@ -78,7 +78,7 @@ spec:
             requests:
               cpu: 100m
               memory: 6Gi
-            # 1.6 times its values
+            # more than the store's memory limit for values; see docs/performance.md
             limits:
               memory: 7Gi
           securityContext:

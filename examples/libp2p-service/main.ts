@@ -1,4 +1,4 @@
-// The cache as one service among others of a libp2p node that the application has anyway.
+// Runs the cache as one of the services of an application's own libp2p node.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -12,22 +12,22 @@ import type { StreamMessageEvent } from '@libp2p/interface'
 
 const GREETING = '/shop/greeting/1.0.0'
 
-/** A node with a protocol of its own, and a cache beside it. */
+/** Creates a node with the application's own protocol and a cache. */
 async function startNode (name: string, secret: string, seeds: string[] = []) {
   const cluster = 'shop'
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     streamMuxers: [yamux()],
-    // everybody is connected to everybody, and the cache knows in which order to try a member's addresses
+    // every member connects to every other, and the cache chooses the order in which to try a member's addresses
     connectionManager: { maxConnections: 10_000, addressSorter: () => 0 },
-    // connectionEncrypters and connectionGater: only nodes with the same secret can connect, whatever they want to speak
+    // sets connectionEncrypters and connectionGater: only nodes with the same secret can connect, for any protocol
     ...await clusterSecurity({ cluster, secret }),
     services: {
       identify: identify(),
-      // the cache tells its news through it; the application may use it as well
+      // the cache publishes membership changes through it; the application may use it too
       pubsub: gossipsub(gossipsubSettings),
-      // In production the list has the addresses of some or all nodes; what else there is: docs/discovery.md.
+      // In production, list the addresses of some or all nodes, or choose a source from docs/discovery.md.
       cache: groupcache({ cluster, name, discovery: [bootstrap(seeds)] })
     }
   })
@@ -62,7 +62,7 @@ for (const key of ['1', '2', '3', '4']) {
 assert.equal(a.squares.stats().loads + b.squares.stats().loads, 4)
 assert.equal(b.node.getConnections(a.node.peerId).length, 1)
 
-// who has another secret gets neither
+// a node with another secret can use neither
 const stranger = await startNode('stranger', 'another secret')
 const refusal = await stranger.node.dial(addresses).catch((err: unknown) => err)
 assert(refusal instanceof Error)

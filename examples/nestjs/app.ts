@@ -1,4 +1,4 @@
-// A NestJS API whose answers are cached for all its processes.
+// A NestJS API whose responses are cached for all its processes.
 
 import 'reflect-metadata'
 import { CACHE_MANAGER, CacheInterceptor, CacheModule } from '@nestjs/cache-manager'
@@ -10,7 +10,7 @@ import { Keyv } from 'keyv'
 import type { OnApplicationShutdown } from '@nestjs/common'
 import type { Cache } from 'cache-manager'
 
-// finds the processes of this machine; docs/discovery.md has the others
+// host() finds the processes on this machine; docs/discovery.md lists the other sources
 const cache = await createGroupcache({ cluster: 'reports', discovery: [host()], listen: ['/ip4/127.0.0.1/tcp/0'] })
 
 @Controller('reports')
@@ -23,7 +23,7 @@ class ReportsController {
     return { id, madeBy: process.pid }
   }
 
-  /** Whether the answer above is cached: CacheInterceptor caches it after it has been sent. */
+  /** Whether the response above is cached yet. CacheInterceptor caches it only after sending it. */
   @Get(':id/cached')
   async isCached (@Param('id') id: string): Promise<boolean> {
     return await this.answers.get(`/reports/${id}`) !== undefined
@@ -47,6 +47,6 @@ class AppModule implements OnApplicationShutdown {
 
 const app = await NestFactory.create(AppModule, { logger: ['error', 'warn'] })
 app.enableShutdownHooks()
-await cache.ready({ members: 2, ifThere: true })   // the first one is alone
+await cache.ready({ members: 2, ifThere: true })   // the first process does not wait for others
 await app.listen(process.env.PORT ?? 0, '127.0.0.1')
 console.log(await app.getUrl())

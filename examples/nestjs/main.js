@@ -21,7 +21,7 @@ const isCached = async ({ url }) => await (await fetch(`${url}/reports/7/cached`
 /** Asks one process, and then the other. */
 async function show (when, one, other) {
   const maker = await ask(one)
-  // the answer is sent before it is cached
+  // the response is sent before it is cached
   while (!await isCached(one)) await setTimeout(10)
   console.log(`${when}: made by ${maker}; the other one answers with what ${await ask(other)} made`)
 }

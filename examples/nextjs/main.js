@@ -6,7 +6,7 @@ import { createServer, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 
-/** Resolves when it listens, at a port that the system chose. */
+/** Resolves when it listens on a free port. */
 function startInstance () {
   return new Promise((resolve, reject) => {
     const env = { GROUPCACHE_DISCOVERY: 'host', ...process.env }
@@ -50,10 +50,10 @@ async function page () {
 
 if (process.argv.includes('--serve')) {
   console.log(`${url} has two instances behind it`)
-  // npm passes on what the terminal has sent already
+  // npm forwards a signal that the terminal has already sent
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, end)
 } else {
-  // the proxy sends each request to the other instance
+  // the proxy alternates between the instances
   const show = async when => {
     const [one, other] = [await page(), await page()]
     console.log(`${when}: ${one}; the other instance has ${one === other ? 'the same page' : other}`)
@@ -61,7 +61,7 @@ if (process.argv.includes('--serve')) {
   await show('built')
   const built = await page()
   await fetch(`${url}/revalidate`, { method: 'POST', redirect: 'manual' })
-  // Next.js answers before it revalidates
+  // Next.js responds before it revalidates
   while ([await page(), await page()].includes(built)) await setTimeout(10)
   await show('revalidated')
   await end()

@@ -1,4 +1,4 @@
-// Runs the primary and its workers: starts, reads, replaces the workers, reads again, and ends them.
+// Starts the primary and its workers, reads keys, replaces the workers, reads the keys again, and stops everything.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -13,7 +13,7 @@ interface Answer { square: number, pid: number, loads: number }
 const WORKERS = 3
 const KEYS = 60
 const port = await freePort()
-// nothing here takes longer, whatever goes wrong
+// a deadline for the whole example, in case something hangs
 const late = setTimeout(() => { throw new Error('this took more than three minutes') }, 180_000)
 
 const primary = spawn(process.execPath, [fileURLToPath(new URL('primary.js', import.meta.url))], {
@@ -33,7 +33,7 @@ assert.equal((await lines.next()).value, 'replaced')
 const after = await read()
 console.log(`SIGHUP:  ${after.size} other workers, ${KEYS} keys read at each, ${sum(after)} loads`)
 assert([...after.keys()].every(pid => !before.has(pid)))
-assert(sum(after) <= KEYS / 10) // 0, unless this machine has much else to do
+assert(sum(after) <= KEYS / 10) // 0, unless this machine is very busy
 
 const exit = once(primary, 'exit')
 primary.kill('SIGTERM')
@@ -43,7 +43,7 @@ clearTimeout(late)
 /** Reads all keys at every worker. @returns how many each has loaded, by its process id */
 async function read (): Promise<Map<number, number>> {
   const loads = new Map<number, number>()
-  // a request is answered by the worker whose turn it is
+  // connections go to the workers in turn
   for (let turn = 0; turn < WORKERS; turn++) {
     for (let key = 1; key <= KEYS; key++) await get(key)
   }
@@ -55,7 +55,7 @@ async function read (): Promise<Map<number, number>> {
   return loads
 }
 
-/** Over a connection of its own: fetch would keep it, and ask the same worker again. */
+/** Uses a new connection. fetch would reuse one, and reach the same worker again. */
 async function get (key: number): Promise<Answer> {
   const sent = request({ host: '127.0.0.1', port, path: `/${key}`, agent: false })
   sent.end()

@@ -1,4 +1,4 @@
-// Keeps workers running, and on SIGHUP replaces them one after the other: the new one comes first, then the old one hands over what it has.
+// Keeps the workers running, and replaces them one at a time on SIGHUP: the new worker starts first, then the old one hands over its values.
 
 import cluster from 'node:cluster'
 import { availableParallelism } from 'node:os'
@@ -6,16 +6,16 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
 const WORKERS = Number(process.env.WORKERS ?? availableParallelism())
-/** Milliseconds that a worker has for the requests under way, and for up to 5 s of handing over. */
+/** Milliseconds that a worker gets to finish its requests and hand over. */
 const PATIENCE = 20_000
 
 cluster.setupPrimary({ exec: fileURLToPath(new URL('worker.js', import.meta.url)) })
 let isEnding = false
-/** One change at a time. */
+/** Makes changes run one at a time. */
 let work = Promise.resolve()
 const change = job => { work = work.then(job) }
 
-/** Resolves with whether the new worker takes requests: it may end before it does. */
+/** Resolves with true when the new worker listens, or with false if it exits first. */
 function start () {
   return new Promise(resolve => { cluster.fork().once('listening', () => resolve(true)).once('exit', () => resolve(false)) })
 }

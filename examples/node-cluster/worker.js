@@ -1,4 +1,4 @@
-// One worker: an HTTP server on the port that all share, and a cache on a port of its own.
+// One worker: an HTTP server on the shared port, and a cache member on its own port.
 
 import { createServer } from 'node:http'
 import { createGroupcache, host } from 'groupcache'
@@ -8,7 +8,7 @@ const { PORT = '8080', CACHE_CLUSTER = 'shop' } = process.env
 const cache = await createGroupcache({
   cluster: CACHE_CLUSTER,
   listen: ['/ip4/127.0.0.1/tcp/0'],
-  discovery: [host()] // the other processes of this machine; for more machines add a source from docs/discovery.md
+  discovery: [host()] // finds the processes on this machine; for more machines, add a source from docs/discovery.md
 })
 const squares = cache.group('squares', { load: key => Number(key) ** 2 })
 
@@ -20,11 +20,11 @@ const server = createServer((request, response) => {
   })
 })
 
-// the primary replaces the next worker once this one listens: the first of all finds nobody, and the others need not find all
+// join the others before listening, because the primary stops the old worker as soon as this one listens
 await cache.ready({ members: 2, signal: AbortSignal.timeout(5_000) }).catch(() => {})
 
-process.on('SIGINT', () => {}) // Ctrl-C reaches the workers as well: the primary ends them
-process.on('SIGTERM', () => {}) // a second one would end the process at once
+process.on('SIGINT', () => {}) // Ctrl-C also reaches the workers, but the primary stops them
+process.on('SIGTERM', () => {}) // otherwise a second SIGTERM would end the process at once
 process.once('SIGTERM', () => {
   server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
   const sweep = setInterval(() => { server.closeIdleConnections() }, 200)

@@ -1,4 +1,4 @@
-// What an operator sees: a get as one trace over two nodes, and the metrics of a node as Prometheus scrapes them.
+// Shows a get as one trace across two members, and a member's metrics as Prometheus scrapes them.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ import { Registry } from 'prom-client'
 import { showTrace } from './show-trace.js'
 import type { AddressInfo } from 'node:net'
 
-// OpenTelemetry, as any application sets it up. In production NodeSDK of @opentelemetry/sdk-node does all of this, and the exporter
+// The usual OpenTelemetry setup. In production, NodeSDK from @opentelemetry/sdk-node does all of this, and the exporter
 // is OTLPTraceExporter.
 const exporter = new InMemorySpanExporter()
 const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
@@ -22,17 +22,17 @@ trace.setGlobalTracerProvider(provider)
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 propagation.setGlobalPropagator(new W3CTraceContextPropagator())
 
-traceGroupcache() // and groupcache is traced from here on
+traceGroupcache() // groupcache creates spans from now on
 
 const tracer = trace.getTracer('shop')
 
-/** In production each node is a process of its own; two in one show the same. */
+/** In production, each member is a separate process. Two members in one process behave the same. */
 async function startNode (name: string, seeds: string[] = []) {
   const registry = new Registry()
   const cache = await createGroupcache({
     name,
     listen: ['/ip4/127.0.0.1/tcp/0'],
-    // In production: addresses of other hosts, or what docs/discovery.md has for where you are.
+    // In production, list the addresses of other hosts, or choose a source from docs/discovery.md.
     discovery: [bootstrap(seeds)],
     metrics: prometheusMetrics({ registry, collectDefaultMetrics: false })
   })
@@ -49,7 +49,7 @@ const a = await startNode('a')
 const b = await startNode('b', a.cache.multiaddrs.map(String))
 for (const { cache } of [a, b]) await cache.ready({ members: 2, signal: AbortSignal.timeout(30_000) })
 
-// A request at node a, of a key that node b owns: the database is asked over there.
+// Member a gets a key that member b owns, so b queries the database.
 const key = Array.from({ length: 1_000 }, (_, i) => `product ${i}`).find(key => a.prices.owner(key).name === 'b')
 assert(key !== undefined)
 await tracer.startActiveSpan('GET /price', async span => {
@@ -60,7 +60,7 @@ await tracer.startActiveSpan('GET /price', async span => {
 await provider.forceFlush()
 const shown = showTrace(exporter.getFinishedSpans())
 for (const line of shown) console.log(line)
-// the loader's span is below node b's, and that one below the request's at node a
+// the loader's span is a child of b's span, which is a descendant of the request's span at a
 assert.match(shown.join('\n'), /^GET .*\n {2}groupcache\.get .*\n {4}groupcache\.rpc .*\n {6}groupcache\.serve .*\n(.*\n)* {8}groupcache\.load .*\n {10}SELECT price /)
 
 // What Prometheus does every 15 seconds: GET /metrics.

@@ -1,4 +1,4 @@
-// A trace as an indented tree, the way a tracing tool shows it.
+// Formats a trace as an indented tree, as a tracing tool shows it.
 
 import type { ReadableSpan } from '@opentelemetry/sdk-trace-base'
 

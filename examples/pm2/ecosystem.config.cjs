@@ -8,10 +8,10 @@ module.exports = {
     script: join(__dirname, 'server.js'),
     exec_mode: 'cluster',
     instances: 3,
-    // a worker says when it is ready: it has found the others by then. For `pm2 reload`, which replaces one after the other
+    // a worker reports that it is ready once it has found the others; `pm2 reload` waits for that
     wait_ready: true,
     listen_timeout: 30_000,
-    // PM2's 1.6 s are too short for the requests under way and up to 5 s of handing over
+    // PM2's default of 1.6 s is too short for the requests in progress and the hand-over
     kill_timeout: 15_000,
     env: { PORT: process.env.PORT ?? '8080', CACHE_CLUSTER: process.env.CACHE_CLUSTER ?? 'shop' }
   }]

@@ -1,4 +1,4 @@
-// Runs PM2 with ecosystem.config.cjs, in a folder of its own so that yours is not touched: starts, reads, reloads, reads again, and ends it.
+// Starts PM2 with ecosystem.config.cjs, reads keys, reloads, reads them again, and stops. It uses a temporary PM2 home, so yours is not touched.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -28,7 +28,7 @@ try {
   const after = await read()
   console.log(`reload:  ${after.size} other workers, ${KEYS} keys read at each, ${sum(after)} loads`)
   assert([...after.keys()].every(pid => !before.has(pid)))
-  assert(sum(after) <= KEYS / 10) // 0, unless this machine has much else to do
+  assert(sum(after) <= KEYS / 10) // 0, unless this machine is very busy
 } finally {
   await pm2('kill')
   await rm(home, { recursive: true, force: true })
@@ -44,7 +44,7 @@ async function pm2 (...args: string[]): Promise<void> {
 /** Reads all keys at every worker. @returns how many each has loaded, by its process id */
 async function read (): Promise<Map<number, number>> {
   const loads = new Map<number, number>()
-  // a request is answered by the worker whose turn it is
+  // connections go to the workers in turn
   for (let turn = 0; turn < WORKERS; turn++) {
     for (let key = 1; key <= KEYS; key++) await get(key)
   }
@@ -56,7 +56,7 @@ async function read (): Promise<Map<number, number>> {
   return loads
 }
 
-/** Over a connection of its own: fetch would keep it, and ask the same worker again. */
+/** Uses a new connection. fetch would reuse one, and reach the same worker again. */
 async function get (key: number): Promise<Answer> {
   const sent = request({ host: '127.0.0.1', port, path: `/${key}`, agent: false })
   sent.end()

@@ -1,5 +1,5 @@
-// One worker of PM2's cluster mode: an HTTP server on the port that all share, and a cache on a port of its own. Plain JavaScript,
-// because PM2 runs TypeScript with Node.js 22.18 and later only.
+// One worker in PM2's cluster mode: an HTTP server on the shared port, and a cache member on its own port. It is plain
+// JavaScript, because PM2 runs TypeScript only with Node.js 22.18 and later.
 
 import { createServer } from 'node:http'
 import { createGroupcache, host } from 'groupcache'
@@ -9,7 +9,7 @@ const { PORT = '8080', CACHE_CLUSTER = 'shop' } = process.env
 const cache = await createGroupcache({
   cluster: CACHE_CLUSTER,
   listen: ['/ip4/127.0.0.1/tcp/0'],
-  discovery: [host()] // the other processes of this machine; for more machines add a source from docs/discovery.md
+  discovery: [host()] // finds the processes on this machine; for more machines, add a source from docs/discovery.md
 })
 const squares = cache.group('squares', { load: key => Number(key) ** 2 })
 
@@ -21,11 +21,11 @@ const server = createServer((request, response) => {
   })
 })
 
-// PM2 starts one when the one before is ready: the first of all finds nobody, and the others need not find all
+// join the others before reporting ready, because PM2 then stops the old worker
 await cache.ready({ members: 2, ifThere: true })
 
-// what PM2 sends first: requests under way are answered, who is connected comes no more, then the cache hands over what it has
-process.on('SIGINT', () => {}) // a second one would end the process at once
+// PM2 stops a worker with SIGINT: finish the requests in progress, close the connections, and hand over the values
+process.on('SIGINT', () => {}) // otherwise a second SIGINT would end the process at once
 process.once('SIGINT', () => {
   server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
   const sweep = setInterval(() => { server.closeIdleConnections() }, 200)

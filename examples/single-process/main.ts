@@ -1,4 +1,4 @@
-// The smallest use: one process, one group, two gets of a key, and a removal.
+// The smallest example: one process, one group, a few gets and a removal.
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -6,13 +6,13 @@ import { createGroupcache } from 'groupcache'
 
 interface User { id: string, name: string }
 
-// Alone, on the loopback interface. In production leave both options out, or name a source that fits:
-// createGroupcache() finds other processes on the LAN; for clouds and containers see docs/discovery.md.
+// These options keep the process alone, on loopback. Without them, createGroupcache() finds other processes on the LAN.
+// For clouds and containers, see docs/discovery.md.
 const cache = await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] })
 
 let queries = 0
 const users = cache.group<User>('users', {
-  // in production a query: db.findUser(id, { signal })
+  // in production, this is a query such as db.findUser(id, { signal })
   load: async (id, { signal }) => {
     queries++
     await sleep(50, undefined, { signal })

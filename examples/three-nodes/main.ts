@@ -1,4 +1,4 @@
-// Starts node.ts three times, waits until each has read all keys, ends them, and counts what was loaded.
+// Starts node.ts three times, waits until each process has read all keys, stops them, and counts the loads.
 
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { freePorts } from '../free-ports.js'
 import type { ChildProcess } from 'node:child_process'
 
-/** Nothing here takes longer, whatever goes wrong. */
+/** A deadline for the whole example, in case something hangs. */
 const deadline = AbortSignal.timeout(120_000)
 
 class Node {
@@ -25,7 +25,7 @@ class Node {
     if (this.#process.stdout !== null) createInterface(this.#process.stdout).on('line', line => { this.lines.push(line) })
   }
 
-  /** Until it has printed such a line. */
+  /** Waits until the process has printed a matching line. */
   async prints (text: string): Promise<string> {
     for (;;) {
       const line = this.lines.find(line => line.includes(text))
@@ -39,7 +39,7 @@ class Node {
     this.#process.send('read')
   }
 
-  /** As a deploy does. */
+  /** Stops the process gracefully, as a deploy does. */
   async end (): Promise<void> {
     const closed = once(this.#process, 'close')
     this.#process.kill('SIGTERM')

@@ -8,8 +8,8 @@ const [, , name = 'node-1', port = '4001', ...seeds] = process.argv
 const cache = await createGroupcache({
   name,
   listen: [`/ip4/127.0.0.1/tcp/${port}`],
-  // Every process has the same list, its own address included. In production these are names or addresses of other hosts,
-  // '/dns4/cache-0.internal/tcp/4001' for example, and there is a `secret`; other ways to find each other: docs/discovery.md.
+  // Every process has the same list, including its own address. In production, list other hosts, such as
+  // 'cache-0.internal:4001', and add a `secret`. docs/discovery.md has other ways to find members.
   discovery: [bootstrap(seeds.map(seed => `/ip4/127.0.0.1/tcp/${seed}`))]
 })
 stopOnSignals(cache)
@@ -26,7 +26,7 @@ try {
   await cache.ready({ members: 3, signal: AbortSignal.timeout(60_000) })
   console.log(`${name} sees ${cache.members.map(member => member.name).sort().join(', ')}`)
 
-  // One load for all is what is promised when all see each other: the starter tells when. Without it, one that begins early may load some keys itself.
+  // A key is loaded only once when all members see each other, so wait until main.ts says that they do.
   if (process.send !== undefined) await once(process, 'message')
 
   for (let key = 1; key <= 12; key++) {
@@ -35,9 +35,9 @@ try {
   }
   console.log(`${name} has read 12 keys`)
 } catch (err) {
-  // Ctrl-C ended it before it was done
+  // Ctrl-C stopped the cache before the gets were done
   if ((err as Error).name !== 'NotStartedError') throw err
 }
 
-// The others ask for keys of this one until all have read; then the starter, or Ctrl-C, ends it.
+// The process keeps answering the others' gets until main.ts or Ctrl-C stops it.
 process.once('SIGTERM', () => { console.log(`${name} loaded ${loaded.length} keys: ${loaded.map(Number).sort((a, b) => a - b).join(', ')}`) })

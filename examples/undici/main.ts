@@ -1,4 +1,4 @@
-// Two members, as two processes would have them, fetch the same page through undici.
+// Two members, which would normally be two processes, fetch the same page through undici.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'

@@ -1,4 +1,4 @@
-// A store for undici's cache interceptor: what a process has fetched, all processes have.
+// A store for undici's cache interceptor, so that all processes share the responses that one has fetched.
 
 import { Writable } from 'node:stream'
 import type { Group, Groupcache } from 'groupcache'
@@ -9,7 +9,7 @@ type Key = Parameters<Store['createWriteStream']>[0]
 type Value = Parameters<Store['createWriteStream']>[1]
 type Entry = Value & { method: string, body: Buffer }
 
-/** Of one URL, for requests that the origin answers in different ways. */
+/** The most variants that are kept for one URL. */
 const MAX_VARIANTS = 10
 
 export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' | 'delete'> {
@@ -21,7 +21,7 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
   }
 
   async get (key: Key): Promise<Awaited<ReturnType<Store['get']>>> {
-    // undici would fail the request, which the origin can answer
+    // if this threw, undici would fail a request that the origin can still answer
     const entries = await this.#group.get(idOf(key)).catch(warn) ?? []
     const found = entries.find(entry => fits(entry, key) && entry.deleteAt > Date.now())
     return found === undefined ? undefined : { ...found, headers: { ...found.headers }, cacheControlDirectives: { ...found.cacheControlDirectives } }
@@ -42,7 +42,7 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
     })
   }
 
-  /** undici stores an answer behind the one who asked. Resolves when all are stored, so that the cache may stop. */
+  /** undici stores responses in the background. Resolves when all are stored, so that the cache can be stopped. */
   async written (): Promise<void> {
     await Promise.allSettled(this.#writing)
   }
@@ -58,13 +58,13 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
   }
 }
 
-/** Says why the cache could not be used, unless it was stopped. */
+/** Reports why the cache could not be used, unless it was stopped. */
 function warn (err: unknown): undefined {
   if ((err as Error).name !== 'NotStartedError') process.emitWarning(err as Error)
   return undefined
 }
 
-/** A change at an address makes all that was fetched from there old, whatever its method. */
+/** A write to a URL invalidates all responses from that URL, whatever their method. */
 function idOf ({ origin, path }: Pick<Key, 'origin' | 'path'>): string {
   return `${origin}${path}`
 }

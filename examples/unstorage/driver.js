@@ -1,13 +1,13 @@
-// A driver for unstorage, and so for the storage and the cached handlers of Nitro and Nuxt.
+// A driver for unstorage, which Nitro and Nuxt use for their storage and their cached handlers.
 
 import { createGroupcache } from 'groupcache'
 
-/** Options are those of `createGroupcache`, and `group`, the name under which processes share the values. Nitro adds `driver`, the path of this file. */
+/** Takes the options of `createGroupcache`, plus `group`, the name of the group. Nitro adds `driver`, the path of this file. */
 export default function groupcacheDriver ({ group: name = 'storage', driver: _path, ...options }) {
   const starting = createGroupcache(options)
   const opening = starting.then(async cache => {
     const group = cache.group(name)
-    // or a new process would miss what the others have
+    // otherwise a new process would not see the others' values at first
     await cache.ready({ members: 2, ifThere: true })
     return group
   })

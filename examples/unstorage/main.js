@@ -1,4 +1,4 @@
-// Two storages, as two processes would have them.
+// Two storages, which would normally be in two processes.
 
 import { host } from 'groupcache'
 import { createStorage } from 'unstorage'

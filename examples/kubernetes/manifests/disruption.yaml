@@ -1,4 +1,4 @@
-# Draining nodes takes one pod at a time, so that each can hand over to the others.
+# Draining nodes evicts one pod at a time, so that each can hand over to the others.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

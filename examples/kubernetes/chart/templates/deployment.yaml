@@ -10,7 +10,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/instance: {{ .Release.Name }}
-  # One comes, finds the others and gets what is its own; then one goes, and hands over what it has.
+  # The new pod starts first and joins the others. Then the old pod hands over its values and stops.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -24,11 +24,11 @@ spec:
         # The network policy selects this label, which stores carry too.
         app.kubernetes.io/part-of: {{ .Release.Name }}
     spec:
-      # preStop 5 s, the requests that are under way, and up to 5 s of handing over (handOver.timeout)
+      # time for preStop (5 s), the requests in progress, and the hand-over (handOver.timeout, 5 s)
       terminationGracePeriodSeconds: 45
-      # nothing here asks the Kubernetes API
+      # the app does not use the Kubernetes API
       automountServiceAccountToken: false
-      # three pods on one node would die together
+      # spread the pods, so that they do not all fail with one node
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -57,7 +57,7 @@ spec:
             # SERVICE.NAMESPACE.svc.CLUSTER-DOMAIN of the headless service
             - name: CACHE_HOSTNAME
               value: {{ .Release.Name }}-cache.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
-            # for its answers
+            # the app includes this name in its responses
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -67,7 +67,7 @@ spec:
                 secretKeyRef:
                   name: {{ .Values.secretName }}
                   key: secret
-          # a pod that has not started after a minute is started anew
+          # a pod that has not started after a minute is restarted
           startupProbe:
             httpGet:
               path: /healthz
@@ -88,7 +88,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           lifecycle:
-            # until all load balancers have heard that this pod ends, requests still arrive
+            # requests keep arriving until all load balancers know that this pod is stopping
             preStop:
               exec:
                 command: ['sleep', '5']
@@ -96,7 +96,7 @@ spec:
             requests:
               cpu: 100m
               memory: 256Mi
-            # maxBytes of all groups, and what Node.js and the app need besides
+            # the maxBytes of all groups, plus what Node.js and the app need
             limits:
               memory: {{ .Values.memory }}
           securityContext:

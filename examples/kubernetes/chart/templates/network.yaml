@@ -1,4 +1,4 @@
-# Only the pods of the shop reach each other's cache. Add what your app needs besides: its database, for one.
+# Only the shop's pods may reach each other's cache port. Add what else your app needs, such as its database.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -28,13 +28,13 @@ spec:
       ports:
         - protocol: TCP
           port: groupcache
-    # DNS, by which they find each other. Wherever it is: on GKE, and with NodeLocal DNSCache, it is no pod that a selector finds.
+    # The pods find each other through DNS. Allow any address: on GKE and with NodeLocal DNSCache, no pod selector matches the server.
     - ports:
         - protocol: UDP
           port: 53
         - protocol: TCP
           port: 53
-        # OpenShift's pods for DNS listen here
+        # OpenShift's DNS pods listen on this port
         - protocol: UDP
           port: 5353
         - protocol: TCP

@@ -1,4 +1,4 @@
-# For those who use the shop.
+# The Service for the shop's clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +12,7 @@ spec:
       port: 80
       targetPort: http
 ---
-# For the pods to find each other: headless, so that its name has a record for each of them.
+# The Service through which the pods find each other. It is headless, so its name has a DNS record for each pod.
 apiVersion: v1
 kind: Service
 metadata:
@@ -20,7 +20,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
 spec:
   clusterIP: None
-  # pods are ready when they have found each other, so they have to be found before
+  # pods become ready after they have found each other, so DNS must list them before that
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/instance: {{ .Release.Name }}
