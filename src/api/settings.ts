@@ -15,7 +15,7 @@ import { host, mdns } from '../cluster/discovery/mdns.js'
 import { pull } from '../cluster/discovery/pull.js'
 import { warnOnce } from '../util/warnings.js'
 import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../cluster/membership/member-record.js'
-import { TIMINGS } from '../cluster/membership/detector.js'
+import { TIMINGS } from '../cluster/membership/timings.js'
 import {
   booleanOption,
   durationOption,
@@ -166,7 +166,8 @@ function discoveryOption (discovery: Discovery[] | undefined): readonly Discover
   const uncalled = discovery.find(source => FACTORIES.includes(source))
   if (uncalled !== undefined) {
     throw new InvalidParametersError(
-      `discovery: expected a source, which is what ${uncalled.name}(…) returns, got the function ${uncalled.name} itself`
+      `discovery: expected a source, which is what ${uncalled.name}(…) returns, ` +
+        `got the function ${uncalled.name} itself`
     )
   }
   return discovery

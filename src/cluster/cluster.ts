@@ -19,7 +19,7 @@ import { encodeGroups } from './group-terms.js'
 import { LocalCaches } from './local-caches.js'
 import { thisMachine } from './machine.js'
 import { ManualMembership } from './manual-membership.js'
-import { TIMINGS } from './membership/detector.js'
+import { TIMINGS } from './membership/timings.js'
 import { isPresent } from './membership/member-record.js'
 import { Membership } from './membership/membership.js'
 import { OwnAddresses } from './own-addresses.js'
@@ -281,7 +281,7 @@ export class Cluster {
       // one side of a connection is enough to start the exchange
       onConnect: (peer, { direction }) => {
         this.core.network.peer(peer).connected()
-        if (direction === 'outbound') this.#gossip?.connected(peer.toString())
+        if (direction === 'outbound') this.#gossip?.exchange(peer.toString())
       }
     })
   }
@@ -405,7 +405,7 @@ export class Cluster {
     if (roster.isExcluded(record.id)) return
     if (this.#membership instanceof ManualMembership) this.#membership.add(record)
     const known = this.#gossip?.get(record.id)
-    if (known !== undefined && isPresent(known)) roster.apply({ kind: 'join', member: known })
+    if (isPresent(known)) roster.apply({ kind: 'join', member: known })
   }
 
   #expel (id: string): void {

@@ -4,7 +4,7 @@ import { every } from '../util/clock.js'
 import { describedBy, sameList } from './membership/member-record.js'
 import type { Clock } from '../util/clock.js'
 import type { MemberRecord } from './membership/member-record.js'
-import type { MemberChange } from './membership/verdicts.js'
+import type { MemberChange } from './membership/member-states.js'
 
 /**
  * Nothing probes manual members, so they are pinged at this interval in milliseconds. That finds a silently lost

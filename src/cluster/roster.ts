@@ -10,7 +10,7 @@ import type { Clock } from '../util/clock.js'
 import type { Member } from '../api/types/group.js'
 import type { OwnGroups } from './group-ring.js'
 import type { MemberRecord } from './membership/member-record.js'
-import type { MemberChange } from './membership/verdicts.js'
+import type { MemberChange } from './membership/member-states.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
 export interface RosterInit extends OwnGroups {

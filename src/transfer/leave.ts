@@ -36,7 +36,7 @@ export async function handOver (
   await succession.handOn(heir)
   if (limits.timeout === 0 || !replicator.hasSomething) return
   await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
-  membership.withdraw()
+  membership.applyToRing()
   await replicator.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
 }
 

@@ -1,6 +1,6 @@
 // Settings for gossipsub, and a workaround: it forgets a peer when one of several connections to it ends.
 
-import { Timers } from '../cluster/membership/surroundings.js'
+import { Timers } from '../util/timers.js'
 import type { Clock } from '../util/clock.js'
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 import type { Connection, Logger, PeerId } from '@libp2p/interface'
@@ -59,12 +59,12 @@ export class GossipLinks {
 
   constructor (init: GossipLinksInit) {
     this.#init = init
-    this.#timers = new Timers(init.clock, init.random)
+    this.#timers = new Timers(init.clock)
   }
 
   start (): void {
     this.#init.components.events.addEventListener('connection:close', this.#onClose)
-    this.#timers.every(RECORD_INTERVAL, () => { void this.#keepRecords() })
+    this.#timers.every(RECORD_INTERVAL, () => { void this.#keepRecords() }, this.#init.random)
   }
 
   stop (): void {

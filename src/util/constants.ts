@@ -264,8 +264,6 @@ export const MAX_MEMBERS = 5_000
 export const MAX_ADDRESSES = 16
 /** One gossip message or one record of a table, encoded. */
 export const MAX_RECORD_BYTES = 8_192
-/** A dead or gone member is remembered for this long, so that late news does not bring it back. */
-export const TOMBSTONE_TTL = 10 * 60_000
 
 /** Longest time for which a member collects new values in order to send their second copies together. */
 export const COPY_DELAY = 200

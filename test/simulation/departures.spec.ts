@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { LEASE } from '../../src/util/constants.js'
-import { TIMINGS } from '../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../src/cluster/membership/timings.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 

@@ -20,7 +20,7 @@ async function withdrawn (): Promise<Withdrawn> {
   // as when its time is up before it comes to this key
   leaving.core.replicator.stop()
   await cluster.done(leaving.membership.announceWithdrawal())
-  leaving.membership.withdraw()
+  leaving.membership.applyToRing()
   await cluster.run(SETTLED, () => staying.core.view.owner(key) === staying.id && staying.cacheGroup.isSettled)
   expect([staying.core.view.owner(key), staying.group.peek(key)]).to.deep.equal([staying.id, undefined])
   return { cluster, staying, leaving, key }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { measureCrashes, measureNews, measureWrongs } from '../support/membership-sim/measure.js'
 import { simulate } from '../support/membership-sim/simulate.js'
-import { TIMINGS } from '../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../src/cluster/membership/timings.js'
 
 /** SEED=n replays one run, SEEDS=n makes so many. */
 const ONE = process.env['SEED'] === undefined ? undefined : Number(process.env['SEED'])

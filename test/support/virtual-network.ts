@@ -102,7 +102,7 @@ export class VirtualNetwork {
     if ([...this.#connections].some(({ ends }) => ends.includes(from) && ends.includes(to))) return
     this.#connections.add({ ends: [from, to], since: this.clock.now() })
     // as libp2p's topology: only who dialled starts the exchange
-    this.later(() => { from.membership.connected(to.id) })
+    this.later(() => { from.membership.exchange(to.id) })
   }
 
   /** The process is gone: its host closes its connections and refuses new ones. */

@@ -1,6 +1,6 @@
 // One process of a virtual network: a membership, and the transport it has there.
 
-import { TIMINGS } from '../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../src/cluster/membership/timings.js'
 import { Membership } from '../../src/cluster/membership/membership.js'
 import { Reach } from '../../src/cluster/membership/reach.js'
 import type { MemberRecord } from '../../src/cluster/membership/member-record.js'

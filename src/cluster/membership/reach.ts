@@ -6,7 +6,7 @@ import { within } from '../../util/clock.js'
 import { LeakyCount, putLast } from '../../util/limits.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import type { Clock } from '../../util/clock.js'
-import type { Hearsay, MembershipTransport } from './surroundings.js'
+import type { Hearsay, MembershipTransport } from './context.js'
 
 /** How many members are asked first whether they hear another one. The rest are asked only if none of these does. */
 const FIRST_ASKED = 3

@@ -69,7 +69,7 @@ function step (random: Random): Step {
 function meet ({ membership, connected }: OneMembership, step: { connected: string } | { disconnected: string }): void {
   if ('connected' in step) {
     connected.add(step.connected)
-    membership.connected(step.connected)
+    membership.exchange(step.connected)
   } else {
     connected.delete(step.disconnected)
     membership.disconnected(step.disconnected)
@@ -93,7 +93,7 @@ function check ({ membership, published, changes }: OneMembership): void {
   const { self } = membership
   must(isPresent(self) && self.id === SELF, `this node is ${self.state}`)
   must(self.incarnation <= MAX_INCARNATION, `this node is at incarnation ${self.incarnation}`)
-  must(membership.present().some(({ id }) => id === SELF), 'this node is not present')
+  must(membership.all().filter(isPresent).some(({ id }) => id === SELF), 'this node is not present')
   const all = membership.records()
   must(all[0] === self, 'a table does not begin with this node')
   must(new Set(all.map(({ id }) => id)).size === all.length, 'a member is there twice')
@@ -106,7 +106,7 @@ function check ({ membership, published, changes }: OneMembership): void {
     if (kind === 'leave' || kind === 'fail') must(present.delete(id), `${id} goes and was not there`)
     if (kind === 'join') present.add(id)
   }
-  for (const { id } of membership.present()) if (id !== SELF) must(present.has(id), `${id} is present and never joined`)
+  for (const { id } of membership.all().filter(isPresent)) if (id !== SELF) must(present.has(id), `${id} is present and never joined`)
 }
 
 /** One that says itself that it is alive, with a higher incarnation, is believed. */

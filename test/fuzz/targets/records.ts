@@ -1,7 +1,7 @@
 // Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record then.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../src/util/constants.js'
-import { MAX_INCARNATION, isPresent, saysTheSame, supersedes } from '../../../src/cluster/membership/member-record.js'
+import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../src/cluster/membership/member-record.js'
 import { memberAddresses, parsePeerId } from '../../../src/rpc/addresses.js'
 import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
 import { mutated } from '../mutate.js'
@@ -31,7 +31,7 @@ export const records: Target<Uint8Array> = {
     must(record.addresses.length <= MAX_ADDRESSES, `${record.addresses.length} addresses`)
     must(Object.keys(record).length === 7, `the fields ${Object.keys(record).join()}`)
     const again = decodeRecord(encodeRecord(record))
-    must(again !== undefined && saysTheSame(again, record) && again.incarnation === record.incarnation, 'passed on, it is another one')
+    must(again !== undefined && isSameState(again, record) && again.incarnation === record.incarnation, 'passed on, it is another one')
     must(!supersedes(record, again), 'it is newer than itself')
     isPresent(record)
     for (const address of memberAddresses(record.addresses, record.id)) must(address.toString().endsWith(`/p2p/${record.id}`), `the address ${address.toString()}`)

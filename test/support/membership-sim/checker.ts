@@ -1,9 +1,10 @@
 // Looks at what the members say, and at what they have found when all is over.
 
+import { isPresent } from '../../../src/cluster/membership/member-record.js'
 import { HashRing, hash32 } from '../../../src/cluster/ring/hash-ring.js'
 import { lineOf } from './sim-process.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MemberChange } from '../../../src/cluster/membership/verdicts.js'
+import type { MemberChange } from '../../../src/cluster/membership/member-states.js'
 import type { Timing } from '../../../src/api/types/groupcache.js'
 import type { Network } from './network.js'
 import type { SimProcess } from './sim-process.js'
@@ -64,7 +65,7 @@ export class Checker {
       const { self } = membership
       if (self.state !== 'alive') this.fail(`${name} says of itself that it is ${self.state}`)
       const view = this.#views.get(process)
-      const present = membership.present()
+      const present = membership.all().filter(isPresent)
       const seen = present.filter(({ id }) => id !== process.id)
       if (seen.length === present.length) this.fail(`${name} does not see itself`)
       for (const record of seen) {
@@ -83,7 +84,7 @@ export class Checker {
     const { processes } = network
     const expected = processes.map(({ membership }) => lineOf(membership.self)).sort()
     for (const { membership, name } of processes) {
-      const present = membership.present()
+      const present = membership.all().filter(isPresent)
       const suspect = present.find(({ state }) => state === 'suspect')
       if (suspect !== undefined) return `${name} suspects ${suspect.id}`
       if (present.length !== expected.length) return `${name} sees ${present.length} of ${expected.length}: ${present.map(({ id }) => id).sort().join()}`
@@ -98,7 +99,7 @@ export class Checker {
   checkOwners (network: Network): void {
     let expected: string | undefined
     for (const { membership, name } of network.processes) {
-      const ring = new HashRing(membership.present())
+      const ring = new HashRing(membership.all().filter(isPresent))
       // `owner` would make a table, which pays for more keys than these
       const owners = KEYS.map(hash => ring.owners(hash, 1)).join()
       expected ??= owners

@@ -1,9 +1,11 @@
 // Each mutation takes one safeguard out of the membership, and names the scenario that fails without it.
 
-import { AwakeTime, ProbeOrder } from '../../../src/cluster/membership/detector.js'
+import { AwakeTime } from '../../../src/cluster/membership/awake-time.js'
+import { ProbeOrder } from '../../../src/cluster/membership/probe-order.js'
+import { Suspicions } from '../../../src/cluster/membership/suspicions.js'
 import { Membership } from '../../../src/cluster/membership/membership.js'
-import { Suspicions, Verdicts } from '../../../src/cluster/membership/verdicts.js'
-import { Timers } from '../../../src/cluster/membership/surroundings.js'
+import { MemberStates } from '../../../src/cluster/membership/member-states.js'
+import { Timers } from '../../../src/util/timers.js'
 import { all, nothing, patch } from '../patch.js'
 import * as scenarios from './scenarios.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
@@ -48,14 +50,14 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'member tables are exchanged only on connecting',
     scenario: scenarios.lostGossipIsRepaired,
-    apply: () => patch(Timers, 'every', original => function (this: Timers, ms, task) {
-      if (ms < 5_000) original.call(this, ms, task)
+    apply: () => patch(Timers, 'every', original => function (this: Timers, ms, task, random) {
+      if (ms < 5_000) original.call(this, ms, task, random)
     })
   },
   {
     name: 'member tables are not exchanged on connecting',
     scenario: scenarios.newcomerJoinsWithoutGossip,
-    apply: () => patch(Membership, 'connected', () => nothing)
+    apply: () => patch(Membership, 'exchange', () => nothing)
   },
   {
     name: 'a process does not notice that it stalled',
@@ -77,8 +79,8 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'a death in another member\'s table is believed',
     scenario: scenarios.isolatedMemberSpreadsNoDeaths,
-    apply: () => patch(Verdicts, 'takeSecondHand', () => function (this: Verdicts, _from, told) {
-      return this.takeOwnWord(told)
+    apply: () => patch(MemberStates, 'applyRelayed', () => function (this: MemberStates, _from, told) {
+      return this.applyOwn(told)
     })
   },
   {

@@ -1,6 +1,6 @@
 // What a run is like: everything that is decided before it begins, by its seed.
 
-import { TIMINGS } from '../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../src/cluster/membership/timings.js'
 import type { Timing } from '../../../src/api/types/groupcache.js'
 import type { Weather } from './weather.js'
 

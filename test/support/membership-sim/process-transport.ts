@@ -1,9 +1,10 @@
 // The transport of one process: what its membership rules see of the network.
 
+import { isPresent } from '../../../src/cluster/membership/member-record.js'
 import { Reach } from '../../../src/cluster/membership/reach.js'
 import { hostOf } from './sim-process.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/cluster/membership/surroundings.js'
+import type { MembershipTransport } from '../../../src/cluster/membership/context.js'
 import type { End } from './connections.js'
 import type { Network } from './network.js'
 import type { SimProcess } from './sim-process.js'
@@ -26,7 +27,7 @@ export class ProcessTransport implements MembershipTransport {
   constructor (process: SimProcess) {
     this.#process = process
     this.#network = process.network
-    const others = (): string[] => process.membership.present().flatMap(({ id }) => id === process.id ? [] : id)
+    const others = (): string[] => process.membership.all().filter(isPresent).flatMap(({ id }) => id === process.id ? [] : id)
     this.#reach = new Reach({ clock: process.wire, random: process.network.forRules, others, transport: this })
   }
 
@@ -209,7 +210,7 @@ export class ProcessTransport implements MembershipTransport {
   #tell (there: SimProcess): void {
     const { scheduler, weathers } = this.#network
     scheduler.after(2 * weathers.delay(), () => {
-      if (this.#process.isUp && this.#process.ends.get(there.id)?.there === there) this.#process.membership.connected(there.id)
+      if (this.#process.isUp && this.#process.ends.get(there.id)?.there === there) this.#process.membership.exchange(there.id)
     }, this.#process)
   }
 }

@@ -1,9 +1,10 @@
 // A small cluster that a test does something to, and that tells what its members see.
 
+import { isPresent } from '../../../src/cluster/membership/member-record.js'
 import { Network } from './network.js'
 import { addressOf, lineOf } from './sim-process.js'
 import { CALM } from './weather.js'
-import { TIMINGS } from '../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../src/cluster/membership/timings.js'
 import type { SimProcess } from './sim-process.js'
 import type { Weather } from './weather.js'
 
@@ -102,11 +103,11 @@ export class Scenario {
 }
 
 function view ({ membership }: SimProcess): string {
-  return membership.present().map(lineOf).sort().join('\n')
+  return membership.all().filter(isPresent).map(lineOf).sort().join('\n')
 }
 
 /** Whether these see exactly those. */
 export function allSee (processes: readonly SimProcess[], members: readonly SimProcess[]): boolean {
   const expected = members.map(({ id }) => id).sort().join()
-  return processes.every(({ membership }) => membership.present().map(({ id }) => id).sort().join() === expected)
+  return processes.every(({ membership }) => membership.all().filter(isPresent).map(({ id }) => id).sort().join() === expected)
 }

@@ -1,5 +1,6 @@
 // One process: a real membership, with a simulated network around it.
 
+import { isPresent } from '../../../src/cluster/membership/member-record.js'
 import { Membership } from '../../../src/cluster/membership/membership.js'
 import { ProcessClock } from './process-clock.js'
 import { ProcessTransport } from './process-transport.js'
@@ -97,7 +98,7 @@ export class SimProcess implements Host {
   /** Until somebody is there, and whenever this process is alone. */
   #findSeeds (seeds: () => readonly string[]): void {
     if (!this.isUp) return
-    if (this.membership.present().length <= 1) {
+    if (this.membership.all().filter(isPresent).length <= 1) {
       for (const address of seeds()) if (address !== this.address) void this.transport.dial(address)
     }
     this.wire.setTimeout(() => { this.#findSeeds(seeds) }, SEEDS_EVERY)

@@ -1,7 +1,7 @@
 // The vocabulary of scripted scenarios: what callers, operators and networks do to a few simulated members.
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
-import { TIMINGS } from '../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../src/cluster/membership/timings.js'
 import { seeded } from '../seeds.js'
 import { Database, TAG } from './database.js'
 import { IDS } from './ids.js'

@@ -3,7 +3,7 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { SimStream } from './sim-stream.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/cluster/membership/surroundings.js'
+import type { MembershipTransport } from '../../../src/cluster/membership/context.js'
 import type { ConnectionEnd } from './sim-connection.js'
 import type { SimNode } from './sim-node.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
@@ -97,7 +97,7 @@ export class SimTransport {
     network.scheduler.after(2 * network.delay(), () => {
       if (!end.isOpen || this.#node.isStopped) return
       core.network.peer(peerIdOf(id)).connected()
-      if (end.isOutbound) membership.connected(id)
+      if (end.isOutbound) membership.exchange(id)
     }, this.#node)
   }
 

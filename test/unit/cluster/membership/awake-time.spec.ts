@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { AwakeTime } from '../../../../src/cluster/membership/detector.js'
+import { AwakeTime } from '../../../../src/cluster/membership/awake-time.js'
 import type { Clock } from '../../../../src/util/clock.js'
 
 const TOLERANCE = 100

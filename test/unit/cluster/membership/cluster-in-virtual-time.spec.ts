@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Scenario, allSee } from '../../../support/membership-sim/scenario.js'
 import { SEEDS } from '../../../support/seeds.js'
-import { TIMINGS } from '../../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
 import type { SimProcess } from '../../../support/membership-sim/sim-process.js'
 
 const { probeTimeout, suspicionMin, suspicionMax, probeInterval } = TIMINGS.lan

@@ -1,10 +1,11 @@
 import { expect } from 'chai'
 import { Connector } from '../../../../src/cluster/membership/connector.js'
-import { Timers } from '../../../../src/cluster/membership/surroundings.js'
+import { contextOf } from '../../../support/membership-context.js'
+import { isPresent } from '../../../../src/cluster/membership/member-record.js'
 import { FakeClock, settled } from '../../../support/fake-clock.js'
 import { alive, dead } from '../../../support/records.js'
 import { seeded } from '../../../support/seeds.js'
-import type { Hearsay } from '../../../../src/cluster/membership/surroundings.js'
+import type { Hearsay } from '../../../../src/cluster/membership/context.js'
 import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
 
 type Outcome = 'connected' | 'refused' | 'failed'
@@ -26,12 +27,10 @@ function start (): Started {
   const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, hearsay: { now: 'silent' } }
   const { members, connected, dialled, said, outcome, hearsay } = started
   const connector = new Connector({
-    timers: new Timers(clock, seeded(3)),
-    random: seeded(9),
-    get: id => members.get(id),
+    isMember: id => isPresent(members.get(id)),
     onDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) },
     onUnreachable: id => { said.push(`unreachable ${id}`) },
-    transport: {
+    ...contextOf(clock, seeded(9), {
       connect: async id => {
         dialled.push([id, clock.now()])
         const how = await outcome.next
@@ -40,7 +39,7 @@ function start (): Started {
       },
       isConnected: id => connected.has(id),
       unreached: async () => hearsay.now
-    }
+    })
   })
   for (const id of ['a', 'z', ...Array.from({ length: 20 }, (_, i) => `x${i}`)]) members.set(id, alive(id))
   return { ...started, connector }
@@ -51,7 +50,7 @@ describe('connections to new members', () => {
     const { clock, connector, dialled, connected, members } = start()
     connected.add('x1')
     members.set('x2', dead('x2'))
-    for (const id of ['x1', 'x2', 'x3']) connector.reach(id)
+    for (const id of ['x1', 'x2', 'x3']) connector.connect(id)
     await clock.advance(60_000)
     expect(dialled).to.deep.equal([['x3', 0]])
   })
@@ -59,11 +58,11 @@ describe('connections to new members', () => {
   it('that are refused are a death; those that fail a doubt, and are tried again for as long as nobody gives the member up', async () => {
     const { clock, connector, dialled, outcome, said, members } = start()
     outcome.next = 'refused'
-    connector.reach('x1')
+    connector.connect('x1')
     await clock.advance(60_000)
     expect([dialled.length, said]).to.deep.equal([1, ['dead x1']])
     outcome.next = 'failed'
-    connector.reach('x2')
+    connector.connect('x2')
     await clock.advance(60_000)
     expect(dialled.length).to.be.within(9, 22)
     expect(said.slice(1)).to.deep.equal(Array(dialled.length - 1).fill('unreachable x2'))
@@ -78,7 +77,7 @@ describe('connections to new members', () => {
     for (let i = 0; i < 100; i++) {
       members.set('x1', dead('x1', i))
       members.set('x1', alive('x1', i + 1))
-      connector.reach('x1')
+      connector.connect('x1')
       await clock.advance(100)
     }
     expect(clock.timers).to.equal(1)
@@ -88,7 +87,7 @@ describe('connections to new members', () => {
 describe('a connection that was lost', () => {
   it('is made again at once, and no more when it is there', async () => {
     const { clock, connector, dialled } = start()
-    connector.recover('a')
+    connector.reconnect('a')
     await clock.advance(10_000)
     expect(dialled).to.deep.equal([['a', 0]])
   })
@@ -96,8 +95,8 @@ describe('a connection that was lost', () => {
   it('is tried again every quarter of a second until the member is given up', async () => {
     const { clock, connector, dialled, outcome, members, said } = start()
     outcome.next = 'failed'
-    connector.recover('a')
-    connector.recover('a')
+    connector.reconnect('a')
+    connector.reconnect('a')
     await clock.advance(1_900)
     expect(dialled.map(([, at]) => at)).to.deep.equal([0, 250, 500, 750, 1_000, 1_250, 1_500, 1_750])
     expect(said).to.deep.equal(Array(8).fill('unreachable a'))
@@ -106,7 +105,7 @@ describe('a connection that was lost', () => {
     expect([dialled.length, clock.timers]).to.deep.equal([8, 0])
     // and once more when that is lost again
     members.set('a', alive('a', 1))
-    connector.recover('a')
+    connector.reconnect('a')
     await clock.advance(100)
     expect(dialled).to.have.length(9)
   })
@@ -117,7 +116,7 @@ describe('a connection that was lost', () => {
         const { clock, connector, outcome, members, connected, said } = start()
         const dial = Promise.withResolvers<Outcome>()
         outcome.next = dial.promise
-        connector.recover('a')
+        connector.reconnect('a')
         await settled()
         if (end === 'connected') connected.add('a')
         if (end === 'dead') members.set('a', dead('a'))
@@ -132,7 +131,7 @@ describe('a connection that was lost', () => {
   it('is a death when it is refused', async () => {
     const { connector, outcome, said } = start()
     outcome.next = 'refused'
-    connector.recover('a')
+    connector.reconnect('a')
     await settled()
     expect(said).to.deep.equal(['dead a'])
   })
@@ -143,7 +142,7 @@ describe('a member whose host refuses, and that others hear', () => {
     const { clock, connector, dialled, said, outcome, hearsay } = start()
     outcome.next = 'refused'
     hearsay.now = 'heard'
-    connector.recover('a')
+    connector.reconnect('a')
     await clock.advance(30_000)
     expect([...new Set(said)]).to.deep.equal(['unreachable a'])
     expect(dialled.length).to.be.within(4, 12)

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
-import { Detector, TIMINGS } from '../../../../src/cluster/membership/detector.js'
-import { Timers } from '../../../../src/cluster/membership/surroundings.js'
+import { Detector } from '../../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
+import { Timers } from '../../../../src/util/timers.js'
+import { contextOf } from '../../../support/membership-context.js'
 import { FakeClock, settled } from '../../../support/fake-clock.js'
 import { seeded } from '../../../support/seeds.js'
 import type { Timing } from '../../../../src/api/types/groupcache.js'
@@ -34,12 +36,13 @@ function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false):
   const detector = new Detector({
     clock,
     random,
-    timers: new Timers(clock, random),
+    timers: new Timers(clock),
     timing: { ...TIMINGS.lan, ...timing },
     onAnswer: id => { heard.push(id) },
     onSilence: id => { silent.push(id) },
     onPeriod: () => { periods++ },
     transport: {
+      ...contextOf(clock, random, {}).transport,
       isConnected: id => connected.has(id),
       isCrowded: () => isCrowded,
       ping: async (id, timeout) => {
@@ -75,7 +78,7 @@ describe('a probe', () => {
     behaviour.set('x', 'silent')
     void detector.probe('x')
     await clock.advance(TIMEOUT)
-    expect([silent, detector.health.multiplier]).to.deep.equal([[], 2])
+    expect([silent, detector.awareness.multiplier]).to.deep.equal([[], 2])
     await clock.advance(60_000)
     void detector.probe('x')
     await clock.advance(2 * TIMEOUT)
@@ -134,7 +137,7 @@ describe('a probe', () => {
     await clock.advance(TIMEOUT - 1)
     expect(silent).to.deep.equal([])
     await clock.advance(1)
-    expect([heard, silent, detector.health.multiplier]).to.deep.equal([[], ['x'], 1])
+    expect([heard, silent, detector.awareness.multiplier]).to.deep.equal([[], ['x'], 1])
   })
 
   it('worsens the health of a node that hears none of those it asked, and betters it where one answers: others may be gone together', async () => {
@@ -143,9 +146,9 @@ describe('a probe', () => {
       started.behaviour.set('x', 'silent')
       for (const [i, how] of helpers.entries()) started.helpers.set('abc'[i] as string, how)
       void started.detector.probe('x')
-      started.detector.health.worse()
+      started.detector.awareness.worse()
       await started.clock.advance(TIMEOUT)
-      expect([started.silent, started.detector.health.multiplier]).to.deep.equal([['x'], multiplier])
+      expect([started.silent, started.detector.awareness.multiplier]).to.deep.equal([['x'], multiplier])
     }
   })
 
@@ -167,7 +170,7 @@ describe('a probe', () => {
     void detector.probe('x')
     await clock.advance(0.4 * TIMEOUT)
     await clock.sleep(3_000)
-    expect([heard, silent, detector.health.multiplier]).to.deep.equal([[], [], 2])
+    expect([heard, silent, detector.awareness.multiplier]).to.deep.equal([[], [], 2])
     // up to when the probe was due
     expect(detector.awake.now()).to.equal(TIMEOUT)
   })
@@ -175,8 +178,8 @@ describe('a probe', () => {
   it('has as many times its time as this node is unwell', async () => {
     const { clock, detector, silent, behaviour } = start(['x'])
     behaviour.set('x', 'silent')
-    detector.health.worse()
-    detector.health.worse()
+    detector.awareness.worse()
+    detector.awareness.worse()
     void detector.probe('x')
     await clock.advance(3 * TIMEOUT - 1)
     expect(silent).to.deep.equal([])
@@ -186,10 +189,10 @@ describe('a probe', () => {
 
   it('that is answered betters the health of a node', async () => {
     const { detector } = start(['x'])
-    detector.health.worse()
+    detector.awareness.worse()
     void detector.probe('x')
     await settled()
-    expect(detector.health.multiplier).to.equal(1)
+    expect(detector.awareness.multiplier).to.equal(1)
   })
 })
 
@@ -215,7 +218,7 @@ describe('the failure detector', () => {
     // nobody whom it could ask: its health stays as it is
     const { clock, detector, pinged, periods, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })
     for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) behaviour.set(id, 'silent')
-    for (let i = 0; i < 3; i++) detector.health.worse()
+    for (let i = 0; i < 3; i++) detector.awareness.worse()
     detector.start()
     await clock.advance(PERIOD * 40)
     expect(periods()).to.be.within(36, 45)
@@ -226,11 +229,11 @@ describe('the failure detector', () => {
     const { clock, detector, silent } = start([])
     detector.start()
     await clock.advance(1_000)
-    expect(detector.health.multiplier).to.equal(1)
+    expect(detector.awareness.multiplier).to.equal(1)
     await clock.sleep(3_000)
-    expect(detector.health.multiplier).to.equal(2)
+    expect(detector.awareness.multiplier).to.equal(2)
     expect(detector.awake.now()).to.be.within(1_000, 1_275)
     await clock.advance(1_000)
-    expect([detector.health.multiplier, silent]).to.deep.equal([2, []])
+    expect([detector.awareness.multiplier, silent]).to.deep.equal([2, []])
   })
 })

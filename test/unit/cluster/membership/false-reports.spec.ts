@@ -1,8 +1,9 @@
 // One member of a cluster spreads false reports: the others check before they believe.
 
 import { expect } from 'chai'
+import { isPresent } from '../../../../src/cluster/membership/member-record.js'
 import { MAX_MEMBERS } from '../../../../src/util/constants.js'
-import { SPONSORED_FOR } from '../../../../src/cluster/membership/verdicts.js'
+import { SPONSORED_FOR } from '../../../../src/cluster/membership/member-states.js'
 import { settled } from '../../../support/fake-clock.js'
 import { alive } from '../../../support/records.js'
 import { SEEDS } from '../../../support/seeds.js'
@@ -84,7 +85,7 @@ for (const seed of SEEDS) {
       net.nowhere.add('/nowhere')
       send(newcomer, Array.from({ length: MAX_MEMBERS + 1_000 }, (_, i) => ({ ...alive(`x${i}`), addresses: ['/nowhere'] })))
       await net.clock.advance(25)
-      expect(newcomer.membership.present().length).to.equal(MAX_MEMBERS)
+      expect(newcomer.membership.all().filter(isPresent).length).to.equal(MAX_MEMBERS)
       expect(newcomer.membership.records().filter(({ id }) => id.startsWith('x'))).to.deep.equal([])
       for (const node of honest) expect(node.sees()).to.include.members(honest.map(({ id }) => id))
       for (const { membership } of net.nodes) membership.stop()

@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { MAX_ADDRESSES, MAX_MEMBERS, MAX_RECORD_BYTES, TOMBSTONE_TTL } from '../../../../src/util/constants.js'
-import { MAX_WEIGHT, MIN_WEIGHT, isPresent, parseRecord, supersedes, MemberTable } from '../../../../src/cluster/membership/member-record.js'
+import { MAX_ADDRESSES, MAX_MEMBERS, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
+import { MemberTable, TOMBSTONE_TTL } from '../../../../src/cluster/membership/member-table.js'
+import { MAX_WEIGHT, MIN_WEIGHT, isPresent, parseRecord, supersedes } from '../../../../src/cluster/membership/member-record.js'
 import { decodeRecord, encodeRecord } from '../../../../src/rpc/member-news.js'
 import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
 
@@ -128,7 +129,7 @@ describe('the member table', () => {
       const before = sorted(table.all())
       for (const one of records) table.merge(one, 99)
       // a stranger's record that was no news at first may be by now, never one that was taken in
-      for (const one of table.all()) expect(table.merge(one, 100)).to.equal('old')
+      for (const one of table.all()) expect(table.merge(one, 100)).to.equal(false)
       if (records.every(isPresent)) expect(sorted(table.all())).to.deep.equal(before)
     }))
   })
@@ -138,9 +139,9 @@ describe('the member table', () => {
       const table = new MemberTable()
       for (const one of records) {
         const before = table.get(one.id)
-        const merged = table.merge(one, 0)
-        if (merged !== 'old') expect(merged.before).to.equal(before)
+        const isStored = table.merge(one, 0)
         const after = table.get(one.id)
+        expect(after).to.equal(isStored ? one : before)
         if (before !== undefined && after !== before) expect(supersedes(after as MemberRecord, before)).to.equal(true)
       }
     }))
@@ -152,15 +153,15 @@ describe('the member table', () => {
     expect(table.all()).to.have.length(MAX_MEMBERS)
     expect(table.get('m0')?.state).to.equal('alive')
     for (const [i, id] of ['m7', 'm3'].entries()) table.merge({ ...alive(id), state: 'dead' }, MAX_MEMBERS + i)
-    expect(table.merge(alive('new'), MAX_MEMBERS)).to.not.equal('old')
+    expect(table.merge(alive('new'), MAX_MEMBERS)).to.equal(true)
     expect([table.get('m7'), table.get('m3')?.state, table.all().length]).to.deep.equal([undefined, 'dead', MAX_MEMBERS])
   })
 
   it('remembers the dead long enough for late news, and then forgets them', () => {
     const table = tableOf([alive('a'), { ...alive('a'), state: 'dead' }])
-    table.forgetDead(TOMBSTONE_TTL)
-    expect(table.merge(alive('a'), TOMBSTONE_TTL)).to.equal('old')
-    table.forgetDead(TOMBSTONE_TTL + 1)
+    table.reap(TOMBSTONE_TTL)
+    expect(table.merge(alive('a'), TOMBSTONE_TTL)).to.equal(false)
+    table.reap(TOMBSTONE_TTL + 1)
     expect(table.get('a')).to.equal(undefined)
   })
 })

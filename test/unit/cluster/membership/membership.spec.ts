@@ -1,8 +1,9 @@
 import { expect } from 'chai'
+import { isPresent } from '../../../../src/cluster/membership/member-record.js'
 import { settled } from '../../../support/fake-clock.js'
 import { startMembership as start, startWith } from '../../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../../support/records.js'
-import { TIMINGS } from '../../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
 
 describe('what a member says of itself', () => {
   it('contradicts whoever says that it is dead, suspect or gone, with a higher incarnation, by table or news', () => {
@@ -82,7 +83,7 @@ describe('what a member says of itself', () => {
     membership.learn('z', [alive('z'), alive('told')])
     membership.learn('a', [alive('a')])
     membership.hear('author', alive('author'))
-    expect(membership.present().map(({ id }) => id)).to.have.members(['m', 'z', 'told', 'a', 'author'])
+    expect(membership.all().filter(isPresent).map(({ id }) => id)).to.have.members(['m', 'z', 'told', 'a', 'author'])
     expect(membership.records().map(({ id }) => id)).to.deep.equal(['m', 'z', 'a'])
     membership.hear('a', { ...alive('a'), state: 'left' })
     expect(membership.records().map(({ id, state }) => `${id} ${state}`)).to.deep.equal(['m alive', 'z alive', 'a left'])
@@ -112,7 +113,7 @@ describe('the life of a member', () => {
       const before = changes.length
       membership.learn('y', [alive('y'), dead('m', 3)])
       membership.hear('z', alive('z'))
-      membership.connected('y')
+      membership.exchange('y')
       membership.disconnected('x')
       membership.readdress(['/elsewhere'])
       await clock.advance(120_000)
@@ -135,7 +136,7 @@ describe('the life of a member', () => {
     await membership.leave()
     membership.stop()
     membership.start(['/m'])
-    expect(membership.present().map(({ id }) => id)).to.deep.equal(['m'])
+    expect(membership.all().filter(isPresent).map(({ id }) => id)).to.deep.equal(['m'])
     // those who have its goodbye take only a higher incarnation for news
     expect(membership.self.incarnation).to.be.greaterThan(0)
     await settled()

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { MAX_MEMBERS } from '../../../../src/util/constants.js'
 import { settled } from '../../../support/fake-clock.js'
-import { SPONSORED_FOR } from '../../../../src/cluster/membership/verdicts.js'
+import { SPONSORED_FOR } from '../../../../src/cluster/membership/member-states.js'
 import { startMembership as start, startWith } from '../../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../../support/records.js'
 

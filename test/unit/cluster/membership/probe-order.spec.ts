@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { ProbeOrder } from '../../../../src/cluster/membership/detector.js'
+import { ProbeOrder } from '../../../../src/cluster/membership/probe-order.js'
 import { SEEDS, seeded } from '../../../support/seeds.js'
 
 const anybody = (): boolean => true

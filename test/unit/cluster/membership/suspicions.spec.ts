@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { Suspicions, suspicionTime } from '../../../../src/cluster/membership/verdicts.js'
+import { Suspicions, suspicionTime } from '../../../../src/cluster/membership/suspicions.js'
 
 const TIMES = { suspicionMin: 1_000, suspicionMax: 5_000 }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { MAX_STANDSTILL } from '../../../../src/util/constants.js'
-import { TIMINGS } from '../../../../src/cluster/membership/detector.js'
+import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
 
 describe('the presets of the failure detector', () => {
   it('are these', () => {

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { LocalHealth } from '../../../../src/cluster/membership/detector.js'
+import { Awareness } from '../../../../src/cluster/membership/awareness.js'
 
 describe('the local health multiplier', () => {
   it('is 1 when all is well, one more with each bad sign, one less with each answer', () => {
-    const health = new LocalHealth()
+    const health = new Awareness()
     const seen = [health.multiplier]
     for (const sign of ['worse', 'worse', 'better', 'worse'] as const) {
       health[sign]()
@@ -14,7 +14,7 @@ describe('the local health multiplier', () => {
   })
 
   it('is 9 at the most, however many bad signs there are', () => {
-    const health = new LocalHealth()
+    const health = new Awareness()
     for (let i = 0; i < 50; i++) health.worse()
     expect(health.multiplier).to.equal(9)
     health.better()
@@ -23,7 +23,7 @@ describe('the local health multiplier', () => {
 
   it('stays from 1 to 9 whatever happens, and either end is left at the first sign', () => {
     fc.assert(fc.property(fc.array(fc.boolean(), { maxLength: 60 }), signs => {
-      const health = new LocalHealth()
+      const health = new Awareness()
       let expected = 1
       for (const isBad of signs) {
         if (isBad) health.worse()

@@ -1,9 +1,11 @@
 import { expect } from 'chai'
-import { Redialler } from '../../../../src/cluster/membership/connector.js'
-import { Timers } from '../../../../src/cluster/membership/surroundings.js'
+import { redialDead } from '../../../../src/cluster/membership/redial-dead.js'
+import { contextOf } from '../../../support/membership-context.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { seeded } from '../../../support/seeds.js'
+import type { Timers } from '../../../../src/util/timers.js'
 
+/** The `redialInterval` of the preset. */
 const INTERVAL = 1_000
 
 interface Started { clock: FakeClock, timers: Timers, dead: Set<string>, connected: Set<string>, dialled: string[], exchanged: string[], finish: Map<string, () => void> }
@@ -12,26 +14,20 @@ interface Options { isSlow?: boolean, failsExchange?: boolean, outcome?: 'failed
 
 function start (ids: string[], { isSlow = false, failsExchange = false, outcome = 'failed' }: Options = {}): Started {
   const clock = new FakeClock()
-  const timers = new Timers(clock, seeded(3))
-  const started: Started = { clock, timers, dead: new Set(ids), connected: new Set(), dialled: [], exchanged: [], finish: new Map() }
-  new Redialler({
-    timers,
-    random: seeded(5),
-    interval: INTERVAL,
-    dead: () => [...started.dead],
-    transport: {
-      connect: async id => {
-        started.dialled.push(id)
-        if (isSlow) await new Promise<void>(resolve => started.finish.set(id, resolve))
-        return outcome
-      },
-      exchange: async id => {
-        started.exchanged.push(id)
-        if (failsExchange) throw new Error('it is silent')
-      },
-      isConnected: id => started.connected.has(id)
-    }
-  }).start()
+  const context = contextOf(clock, seeded(5), {
+    connect: async id => {
+      started.dialled.push(id)
+      if (isSlow) await new Promise<void>(resolve => started.finish.set(id, resolve))
+      return outcome
+    },
+    exchange: async id => {
+      started.exchanged.push(id)
+      if (failsExchange) throw new Error('it is silent')
+    },
+    isConnected: id => started.connected.has(id)
+  })
+  const started: Started = { clock, timers: context.timers, dead: new Set(ids), connected: new Set(), dialled: [], exchanged: [], finish: new Map() }
+  redialDead(context, () => [...started.dead])
   return started
 }
 

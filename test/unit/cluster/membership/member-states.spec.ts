@@ -1,9 +1,10 @@
 import { expect } from 'chai'
-import { AwakeTime, ProbeOrder, TIMINGS } from '../../../../src/cluster/membership/detector.js'
-import { DeathNotices } from '../../../../src/cluster/membership/announcements.js'
-import { MemberTable } from '../../../../src/cluster/membership/member-record.js'
-import { Timers } from '../../../../src/cluster/membership/surroundings.js'
-import { SPONSORED_FOR, Verdicts } from '../../../../src/cluster/membership/verdicts.js'
+import { AwakeTime } from '../../../../src/cluster/membership/awake-time.js'
+import { MemberTable } from '../../../../src/cluster/membership/member-table.js'
+import { ProbeOrder } from '../../../../src/cluster/membership/probe-order.js'
+import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
+import { contextOf } from '../../../support/membership-context.js'
+import { SPONSORED_FOR, MemberStates } from '../../../../src/cluster/membership/member-states.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { alive, dead, left, suspect } from '../../../support/records.js'
 import { seeded } from '../../../support/seeds.js'
@@ -11,7 +12,7 @@ import type { MemberRecord } from '../../../../src/cluster/membership/member-rec
 
 interface Started {
   clock: FakeClock
-  verdicts: Verdicts
+  states: MemberStates
   changes: string[]
   published: MemberRecord[]
   probed: string[]
@@ -32,35 +33,32 @@ function start (known?: MemberRecord): Started {
   table.merge(alive('m'), 0)
   const order = new ProbeOrder(random)
   const publish = (news: MemberRecord): void => { published.push(news) }
-  const verdicts = new Verdicts({
+  const states = new MemberStates({
     self: 'm',
-    clock,
+    ...contextOf(clock, random, { publish }),
     table,
     detector: { order, awake: new AwakeTime(clock, 250), probe: async id => { probed.push(id) } },
-    notices: new DeathNotices({ timers: new Timers(clock, random), random, publish }),
-    strangers: { introduce: ({ id }) => { introduced.push(id) }, settle: id => { settled.push(id) }, clear: () => {} },
-    timing: TIMINGS.lan,
-    publish,
+    candidates: { add: ({ id }) => { introduced.push(id) }, pending: Object.assign(new Map(), { delete: (id: string) => settled.push(id) > 0 }) },
     onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) }
   })
-  for (const id of ['a', 'b', 'c', 'd']) verdicts.takeOwnWord(alive(id))
-  if (known !== undefined) verdicts.takeSecondHand('a', known)
+  for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(alive(id))
+  if (known !== undefined) states.applyRelayed('a', known)
   changes.length = 0
   const x = (): string => {
     const record = table.get('x')
     return record === undefined ? 'unknown' : `${record.state} ${record.incarnation}`
   }
-  return { clock, verdicts, changes, published, probed, introduced, settled, x, order: () => order.sample(9, () => true).sort() }
+  return { clock, states, changes, published, probed, introduced, settled, x, order: () => order.sample(9, () => true).sort() }
 }
 
 /** What is told, of whom what is known, and what comes of it. */
 type Row = [known: MemberRecord | undefined, told: MemberRecord, becomes: string, change: string | undefined]
 
-function check (rows: readonly Row[], tell: (verdicts: Verdicts, told: MemberRecord) => void): void {
+function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberRecord) => void): void {
   for (const [known, told, becomes, change] of rows) {
     it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`}, told ${told.state} ${told.incarnation}: ${becomes}${change === undefined ? '' : `, a ${change}`}`, () => {
-      const { verdicts, x, changes } = start(known)
-      tell(verdicts, told)
+      const { states, x, changes } = start(known)
+      tell(states, told)
       expect([x(), changes]).to.deep.equal([becomes, change === undefined ? [] : [`${change} x`]])
     })
   }
@@ -77,7 +75,7 @@ describe('the word of a member on itself, known here as', () => {
     [left('x'), alive('x'), 'left 0', undefined], [left('x'), alive('x', 1), 'alive 1', 'join'],
     // however much it claims
     [alive('x'), alive('x', 2 ** 50), `alive ${2 ** 50}`, 'update']
-  ], (verdicts, told) => { verdicts.takeOwnWord(told) })
+  ], (states, told) => { states.applyOwn(told) })
 })
 
 describe('the table of another member, of one that is known here as', () => {
@@ -87,49 +85,49 @@ describe('the table of another member, of one that is known here as', () => {
     [suspect('x'), dead('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'],
     [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined], [dead('x'), left('x'), 'left 0', undefined],
     [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
-  ], (verdicts, told) => { verdicts.takeSecondHand('a', told) })
+  ], (states, told) => { states.applyRelayed('a', told) })
 
   it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it is looked up', async () => {
     for (const [known, told] of [[undefined, alive('x')], [undefined, suspect('x', 7)], [dead('x'), alive('x', 1)], [left('x'), suspect('x', 1)]] as const) {
-      const { verdicts, clock, x, changes, introduced } = start(known)
+      const { states, clock, x, changes, introduced } = start(known)
       await clock.advance(SPONSORED_FOR)
       const before = x()
-      verdicts.takeSecondHand('a', told)
+      states.applyRelayed('a', told)
       expect([x(), changes, introduced]).to.deep.equal([before, [], ['x']])
-      verdicts.takeOwnWord(alive('x', told.incarnation))
+      states.applyOwn(alive('x', told.incarnation))
       expect([x(), changes]).to.deep.equal([`alive ${told.incarnation}`, ['join x']])
     }
   })
 
   it('that is not the first one is no reason from the beginning', () => {
-    const { verdicts, x, introduced } = start()
-    verdicts.takeSecondHand('b', alive('x'))
+    const { states, x, introduced } = start()
+    states.applyRelayed('b', alive('x'))
     expect([x(), introduced]).to.deep.equal(['unknown', ['x']])
   })
 
   it('that was never heard of, and is dead or gone, is of no interest', async () => {
     for (const told of [dead('x'), left('x')]) {
-      const { verdicts, clock, x, introduced } = start()
+      const { states, clock, x, introduced } = start()
       await clock.advance(SPONSORED_FOR)
-      verdicts.takeSecondHand('a', told)
+      states.applyRelayed('a', told)
       expect([x(), introduced]).to.deep.equal(['unknown', []])
     }
   })
 
   it('that is present is as before', async () => {
-    const { verdicts, clock, x, introduced } = start(alive('x'))
+    const { states, clock, x, introduced } = start(alive('x'))
     await clock.advance(SPONSORED_FOR)
-    verdicts.takeSecondHand('a', alive('x', 1))
-    verdicts.takeSecondHand('a', dead('x', 1))
+    states.applyRelayed('a', alive('x', 1))
+    states.applyRelayed('a', dead('x', 1))
     expect([x(), introduced]).to.deep.equal(['suspect 1', []])
   })
 
   it('is trusted again by one that has lost all others', async () => {
-    const { verdicts, clock, x } = start()
+    const { states, clock, x } = start()
     await clock.advance(SPONSORED_FOR)
-    for (const id of ['a', 'b', 'c', 'd']) verdicts.takeOwnWord(left(id))
-    verdicts.takeOwnWord(alive('e'))
-    verdicts.takeSecondHand('e', alive('x'))
+    for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(left(id))
+    states.applyOwn(alive('e'))
+    states.applyRelayed('e', alive('x'))
     expect(x()).to.equal('alive 0')
   })
 })
@@ -137,9 +135,9 @@ describe('the table of another member, of one that is known here as', () => {
 describe('who is looked up', () => {
   it('needs not be any more when it says that it is there, or that it leaves', () => {
     for (const told of [alive('x'), left('x')]) {
-      const { verdicts, settled } = start()
+      const { states, settled } = start()
       settled.length = 0
-      verdicts.takeOwnWord(told)
+      states.applyOwn(told)
       expect(settled).to.deep.equal(['x'])
     }
   })
@@ -152,19 +150,19 @@ describe('an accusation in the news, of one that is known here as', () => {
     // they are looked into
     [alive('x'), dead('x'), 'alive 0', undefined], [suspect('x'), dead('x'), 'suspect 0', undefined],
     [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
-  ], (verdicts, told) => { verdicts.hearAccusation('a', told) })
+  ], (states, told) => { states.applyAccusation('a', told) })
 
   it('dead makes for a look whether it is there', async () => {
-    const { verdicts, clock, x, changes, introduced } = start(dead('x', 1))
+    const { states, clock, x, changes, introduced } = start(dead('x', 1))
     await clock.advance(SPONSORED_FOR)
-    for (const incarnation of [0, 1, 2]) verdicts.hearAccusation('a', suspect('x', incarnation))
+    for (const incarnation of [0, 1, 2]) states.applyAccusation('a', suspect('x', incarnation))
     expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x']])
   })
 
   it('anything is not believed from a stranger, or from one that is gone', () => {
     for (const gone of [undefined, left('x'), dead('x')]) {
-      const { verdicts, changes, probed } = start(gone)
-      for (const news of [suspect('b'), dead('b')]) verdicts.hearAccusation('x', news)
+      const { states, changes, probed } = start(gone)
+      for (const news of [suspect('b'), dead('b')]) states.applyAccusation('x', news)
       expect([changes, probed]).to.deep.equal([[], []])
     }
   })
@@ -172,126 +170,126 @@ describe('an accusation in the news, of one that is known here as', () => {
 
 describe('a death that was told', () => {
   it('makes for a probe, and is believed when that finds nobody', () => {
-    const { verdicts, probed, x, changes, published } = start(alive('x'))
-    verdicts.hearAccusation('a', dead('x'))
+    const { states, probed, x, changes, published } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
     expect(probed).to.deep.equal(['x'])
-    verdicts.silent('x')
+    states.silent('x')
     expect([x(), changes, published]).to.deep.equal(['dead 0', ['fail x'], []])
   })
 
   it('is forgotten when the member answers, which is in doubt all the same', () => {
-    const { verdicts, x } = start(alive('x'))
-    expect(verdicts.answered('x')).to.equal(false)
-    verdicts.hearAccusation('a', dead('x'))
-    expect([verdicts.answered('x'), verdicts.answered('x')]).to.deep.equal([true, false])
-    verdicts.silent('x')
+    const { states, x } = start(alive('x'))
+    expect(states.answered('x')).to.equal(false)
+    states.applyAccusation('a', dead('x'))
+    expect([states.answered('x'), states.answered('x')]).to.deep.equal([true, false])
+    states.silent('x')
     expect(x()).to.equal('suspect 0')
-    expect(verdicts.answered('x')).to.equal(true)
+    expect(states.answered('x')).to.equal(true)
   })
 
   it('that is no news any more when the probe has found nobody does not keep the member', async () => {
-    const { clock, verdicts, x } = start(alive('x'))
-    verdicts.hearAccusation('a', dead('x'))
-    verdicts.hearAccusation('b', suspect('x', 1))
-    verdicts.silent('x')
+    const { clock, states, x } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
+    states.applyAccusation('b', suspect('x', 1))
+    states.silent('x')
     expect(x()).to.equal('suspect 1')
     await clock.advance(SUSPICION_MAX)
-    verdicts.tryTheSilent()
-    verdicts.silent('x')
+    states.probeExpired()
+    states.silent('x')
     expect(x()).to.equal('dead 1')
   })
 
   it('is forgotten when the member contradicts, and of no interest when it has done so before', () => {
-    const { verdicts, x, probed } = start(alive('x'))
-    verdicts.hearAccusation('a', dead('x'))
-    verdicts.takeOwnWord(alive('x', 1))
-    verdicts.silent('x')
+    const { states, x, probed } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
+    states.applyOwn(alive('x', 1))
+    states.silent('x')
     expect(x()).to.equal('suspect 1')
-    verdicts.hearAccusation('a', dead('x'))
+    states.applyAccusation('a', dead('x'))
     expect(probed).to.deep.equal(['x'])
   })
 })
 
 describe('a member that nobody hears', () => {
   it('is a suspect, which is published once; after its time it is probed once more, and dead, which is published as well', async () => {
-    const { clock, verdicts, x, changes, published, probed } = start(alive('x'))
-    verdicts.silent('x')
-    verdicts.silent('x')
+    const { clock, states, x, changes, published, probed } = start(alive('x'))
+    states.silent('x')
+    states.silent('x')
     expect([x(), published]).to.deep.equal(['suspect 0', [suspect('x')]])
     await clock.advance(SUSPICION_MAX - 1)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect(probed).to.deep.equal([])
     await clock.advance(1)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
-    verdicts.silent('x')
+    states.silent('x')
     await clock.advance(500)
     expect([x(), changes, published]).to.deep.equal(['dead 0', ['update x', 'fail x'], [suspect('x'), dead('x')]])
   })
 
   it('has less time when others say so too; what they pass on in tables does not count', async () => {
-    const { clock, verdicts, probed } = start(alive('x'))
-    verdicts.silent('x')
-    for (const id of ['a', 'b', 'c', 'd']) verdicts.takeSecondHand(id, suspect('x'))
+    const { clock, states, probed } = start(alive('x'))
+    states.silent('x')
+    for (const id of ['a', 'b', 'c', 'd']) states.applyRelayed(id, suspect('x'))
     await clock.advance(SUSPICION_MIN)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect(probed).to.deep.equal([])
-    for (const id of ['a', 'b', 'c']) verdicts.hearAccusation(id, suspect('x'))
-    verdicts.tryTheSilent()
+    for (const id of ['a', 'b', 'c']) states.applyAccusation(id, suspect('x'))
+    states.probeExpired()
     expect(probed).to.deep.equal(['x'])
   })
 
   it('has its whole time again once it has contradicted', async () => {
-    const { clock, verdicts, x, probed } = start(alive('x'))
-    verdicts.silent('x')
+    const { clock, states, x, probed } = start(alive('x'))
+    states.silent('x')
     await clock.advance(SUSPICION_MAX - 200)
-    verdicts.takeOwnWord(alive('x', 1))
-    verdicts.silent('x')
+    states.applyOwn(alive('x', 1))
+    states.silent('x')
     await clock.advance(SUSPICION_MAX - 200)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect([x(), probed]).to.deep.equal(['suspect 1', []])
   })
 
   it('and answers after all, has its whole time again, to contradict, and is told of it', async () => {
-    const { clock, verdicts, x, probed } = start(alive('x'))
-    verdicts.silent('x')
+    const { clock, states, x, probed } = start(alive('x'))
+    states.silent('x')
     await clock.advance(SUSPICION_MAX)
-    verdicts.tryTheSilent()
-    expect(verdicts.answered('x')).to.equal(true)
-    verdicts.silent('x')
+    states.probeExpired()
+    expect(states.answered('x')).to.equal(true)
+    states.silent('x')
     await clock.advance(SUSPICION_MIN)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
   })
 
   it('is one of many: they are probed a few at a time', async () => {
-    const { clock, verdicts, probed } = start(alive('x'))
+    const { clock, states, probed } = start(alive('x'))
     const ids = Array.from({ length: 40 }, (_, i) => `y${i}`)
     for (const id of ids) {
-      verdicts.takeOwnWord(alive(id))
-      verdicts.silent(id)
+      states.applyOwn(alive(id))
+      states.silent(id)
     }
     await clock.advance(2 * SUSPICION_MAX)
-    verdicts.tryTheSilent()
+    states.probeExpired()
     expect(probed).to.have.length(16)
-    for (const id of [...probed]) verdicts.silent(id)
-    verdicts.tryTheSilent()
+    for (const id of [...probed]) states.silent(id)
+    states.probeExpired()
     expect(new Set(probed)).to.have.length(32)
   })
 
   it('and is back before its death was told is not said to be dead', async () => {
-    const { clock, verdicts, published } = start(alive('x'))
-    verdicts.dead('x')
-    verdicts.takeOwnWord(alive('x', 1))
+    const { clock, states, published } = start(alive('x'))
+    states.declareDead('x')
+    states.applyOwn(alive('x', 1))
     await clock.advance(1_000)
     expect(published).to.deep.equal([])
   })
 
   it('is nobody who is not known, or dead', () => {
     for (const known of [undefined, dead('x'), left('x')]) {
-      const { verdicts, changes, published } = start(known)
-      verdicts.silent('x')
-      verdicts.dead('x')
+      const { states, changes, published } = start(known)
+      states.silent('x')
+      states.declareDead('x')
       expect([changes, published]).to.deep.equal([[], []])
     }
   })
@@ -299,12 +297,12 @@ describe('a member that nobody hears', () => {
 
 describe('the members that are probed', () => {
   it('are those who are present', () => {
-    const { verdicts, order } = start(dead('x'))
+    const { states, order } = start(dead('x'))
     expect(order()).to.deep.equal(['a', 'b', 'c', 'd'])
-    verdicts.takeOwnWord(alive('x', 1))
-    verdicts.takeOwnWord(left('a'))
+    states.applyOwn(alive('x', 1))
+    states.applyOwn(left('a'))
     expect(order()).to.deep.equal(['b', 'c', 'd', 'x'])
-    verdicts.clear()
+    states.clear()
     expect(order()).to.deep.equal([])
   })
 })

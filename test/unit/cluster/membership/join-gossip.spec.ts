@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { Acquaintance } from '../../../../src/cluster/membership/announcements.js'
-import { Timers } from '../../../../src/cluster/membership/surroundings.js'
+import { JoinGossip } from '../../../../src/cluster/membership/join-gossip.js'
+import { Timers } from '../../../../src/util/timers.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 
 describe('a member that keeps hearing of new members', () => {
@@ -9,10 +9,10 @@ describe('a member that keeps hearing of new members', () => {
     const clock = new FakeClock()
     const [begin, told] = [clock.now(), [] as number[]]
     const random = (): number => 0.5
-    const acquaintance = new Acquaintance({ timers: new Timers(clock, random), random, size: () => size, ask: () => {}, askSponsor: () => {}, tell: () => { told.push((clock.now() - begin) / 1_000) } })
+    const gossip = new JoinGossip({ timers: new Timers(clock), random, size: () => size, pull: () => {}, pullSponsor: () => {}, broadcast: () => { told.push((clock.now() - begin) / 1_000) } })
     for (let ms = 0; ms < 10_000; ms += 100) {
-      acquaintance.spread()
-      if (ms === hasNewsAt) acquaintance.announce()
+      gossip.onNewMember()
+      if (ms === hasNewsAt) gossip.announceSoon()
       await clock.advance(100)
     }
     await clock.advance(60_000)
@@ -33,10 +33,10 @@ describe('a member that keeps hearing of new members', () => {
       const clock = new FakeClock()
       const [begin, asked] = [clock.now(), [] as number[]]
       const random = (): number => 0.5
-      const acquaintance = new Acquaintance({ timers: new Timers(clock, random), random, size: () => size, ask: () => {}, askSponsor: () => { asked.push((clock.now() - begin) / 1_000) }, tell: () => {} })
-      acquaintance.spread()
+      const gossip = new JoinGossip({ timers: new Timers(clock), random, size: () => size, pull: () => {}, pullSponsor: () => { asked.push((clock.now() - begin) / 1_000) }, broadcast: () => {} })
+      gossip.onNewMember()
       await clock.advance(4_000)
-      acquaintance.spread()
+      gossip.onNewMember()
       await clock.advance(60_000)
       return asked
     }

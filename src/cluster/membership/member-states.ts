@@ -1,0 +1,253 @@
+// The state machine of each other member: alive, suspect, dead or left. What changes it is the member's own record,
+// reports of others, any of which may be mistaken, and this node's probes.
+
+import { areClientOnly, describedBy, isPresent, supersedes } from './member-record.js'
+import { Suspicions } from './suspicions.js'
+import type { Candidates } from './candidates.js'
+import type { MembershipContext } from './context.js'
+import type { Detector } from './detector.js'
+import type { MemberRecord } from './member-record.js'
+import type { MemberTable } from './member-table.js'
+
+export interface MemberChange {
+  kind: 'join' | 'leave' | 'fail' | 'update'
+  member: MemberRecord
+  /**
+   * Set only with 'fail': the member's host refuses connections, and no other member reaches it. Otherwise it may only
+   * be silent.
+   */
+  hasEnded?: true
+}
+
+interface MemberStatesInit extends MembershipContext {
+  self: string
+  table: MemberTable
+  detector: Pick<Detector, 'probe' | 'order' | 'awake'>
+  candidates: Pick<Candidates, 'add' | 'pending'>
+  onChange: (change: MemberChange) => void
+}
+
+/**
+ * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. It trusts the
+ * sponsor's tables for this many milliseconds. Otherwise a new member would own far too many keys until it had met all
+ * the others; and nodes that start together have to meet only their seed.
+ */
+export const SPONSORED_FOR = 30_000
+/** The most members that get their last probe in one period. */
+const MAX_LAST_PROBES = 16
+/**
+ * When a process is killed, all members that were connected to it notice at once, and one broadcast is enough. So each
+ * waits a random time of up to `perMember` milliseconds per member, and stays silent if another one is first.
+ */
+const DEATH_DELAY = { perMember: 5, max: 500 }
+
+export class MemberStates {
+  readonly #init: MemberStatesInit
+  readonly #suspicions: Suspicions
+  /** By peer id: reports of the death of a member that seems healthy here. This node probes each such member. */
+  readonly #reported = new Map<string, MemberRecord>()
+  /** Suspected members whose time is up, and that are probed one last time. */
+  readonly #lastProbed = new Set<string>()
+  #sponsor: { readonly id: string, readonly until: number } | undefined
+
+  constructor (init: MemberStatesInit) {
+    this.#init = init
+    this.#suspicions = new Suspicions(init.timing)
+  }
+
+  clear (): void {
+    const { table, detector, candidates } = this.#init
+    for (const each of [
+      table,
+      detector.order,
+      candidates.pending,
+      this.#suspicions,
+      this.#reported,
+      this.#lastProbed
+    ]) {
+      each.clear()
+    }
+    this.#sponsor = undefined
+  }
+
+  /** The member whose tables this node trusts; undefined = none. */
+  get sponsor (): string | undefined {
+    return this.#sponsor !== undefined && this.#init.clock.now() < this.#sponsor.until ? this.#sponsor.id : undefined
+  }
+
+  /** Applies a record that comes from the member itself. @returns whether that member was unknown */
+  applyOwn (record: MemberRecord): boolean {
+    const { table, clock } = this.#init
+    // this node knows nobody yet, or any more. A client-only member is no second sponsor: 1. a store declares two
+    // serverless functions dead, which are frozen; 2. one wakes an hour later; 3. its table has the other one as alive
+    if (isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) {
+      this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
+    }
+    return this.#apply(record, { isOwn: true })
+  }
+
+  #apply (record: MemberRecord, { isOwn = false, hasEnded = false } = {}): boolean {
+    const { table, clock, timers, detector, candidates, onChange } = this.#init
+    const { id, state } = record
+    const known = table.get(id)
+    const was = isPresent(known)
+    const is = isPresent(record)
+    // the last table of a store that leaves still names its clients
+    if (is && areClientOnly(record) && areClientOnly(...table.present())) return false
+    if (!table.merge(record, clock.now())) {
+      if (isOwn && was && known.incarnation === record.incarnation) this.#complete(known, record)
+      return false
+    }
+    if (state !== 'suspect') {
+      this.#suspicions.end(id)
+      this.#reported.delete(id)
+      this.#lastProbed.delete(id)
+    }
+    candidates.pending.delete(id)
+    if (is && !was) {
+      detector.order.add(id)
+      timers.cancel(`dead ${id}`)
+      onChange({ kind: 'join', member: record })
+    } else if (was && !is) {
+      detector.order.delete(id)
+      onChange({ kind: state === 'left' ? 'leave' : 'fail', member: record, ...hasEnded ? { hasEnded } : {} })
+      if (!areClientOnly(record) && areClientOnly(...table.present())) this.#dropClients()
+    } else if (is) {
+      onChange({ kind: 'update', member: record })
+    }
+    return is && known === undefined
+  }
+
+  /**
+   * The last member that linked the client-only members has gone, so their silence means nothing. This node drops them
+   * without declaring them dead, and learns of them from the next store as a new process does.
+   */
+  #dropClients (): void {
+    const { self, table } = this.#init
+    for (const record of table.all()) {
+      if (record.id === self || !areClientOnly(record)) continue
+      this.#apply({ ...record, state: 'left' })
+      table.delete(record.id)
+    }
+  }
+
+  /**
+   * Fills in a member's metadata. 1. A peer relays the member's record, and leaves the metadata out; 2. the member
+   * sends it itself, at the same incarnation.
+   */
+  #complete (known: MemberRecord, own: MemberRecord): void {
+    const { table, onChange } = this.#init
+    const member = describedBy(own, known)
+    if (member === known) return
+    table.complete(member)
+    onChange({ kind: 'update', member })
+  }
+
+  /** Applies the record of a third member, from the table of `from`. @returns whether that member was unknown */
+  applyRelayed (from: string, relayed: MemberRecord): boolean {
+    const { self, table, detector, candidates } = this.#init
+    const { id, lease } = relayed
+    const known = table.get(id)
+    // only the member itself sets its metadata
+    let record = describedBy({ ...known, lease }, relayed)
+    // the peer may just have lost sight of the member, so a death counts as a suspicion, which a live member refutes
+    if (isPresent(known) && !isPresent(record)) record = { ...record, state: 'suspect' }
+    if (known !== undefined && !supersedes(record, known)) {
+      // 1. two members declare each other dead before they have met; 2. both are healthy. Neither redials the other,
+      //    nor hears that it is considered dead
+      if (known.state === 'dead' && isPresent(record) && !table.hasMet(id)) candidates.add(record)
+      return false
+    }
+    if (known !== undefined && record.state === 'suspect' && !table.isMember(from)) return false
+    // two client-only members cannot dial each other
+    if (!this.#isTrusted(from, known) && !areClientOnly(record, table.get(self))) {
+      // the death of a member that is unknown here changes nothing
+      if (isPresent(record)) candidates.add(record)
+      return false
+    }
+    const isNew = this.#apply(record)
+    // a peer that relays a suspicion is no further accuser
+    if (record.state === 'suspect' && table.get(id) === record) this.#suspicions.begin(id, detector.awake.now())
+    return isNew
+  }
+
+  /** Applies gossip that a third member is suspect or dead. Ignored if either of the two is not known as a member. */
+  applyAccusation (accuser: string, received: MemberRecord): void {
+    const { table, timers, detector, candidates } = this.#init
+    const { id, state, incarnation } = received
+    const known = table.get(id)
+    if (known === undefined || !table.isMember(accuser)) return
+    const record = describedBy(known, received)
+    if (state === 'dead' && known.state === 'dead' && incarnation >= known.incarnation) timers.cancel(`dead ${id}`)
+    if (state === 'dead' && isPresent(known)) {
+      // the accuser may be wrong, even about a suspected member, and a probe costs little
+      if (!supersedes(record, known)) return
+      this.#reported.set(id, record)
+      void detector.probe(id)
+    } else if (isPresent(record) && !this.#isTrusted(accuser, known)) {
+      // the accuser believes that the member is back
+      if (supersedes(record, known)) candidates.add(record)
+    } else {
+      this.#apply(record)
+      if (state === 'suspect' && table.get(id)?.state === state) {
+        this.#suspicions.accuse(id, accuser, detector.awake.now())
+      }
+    }
+  }
+
+  /** A member has answered a probe. @returns whether others still doubt it, so that it should refute */
+  answered (id: string): boolean {
+    const { table, detector } = this.#init
+    table.meet(id)
+    this.#lastProbed.delete(id)
+    const isSuspected = this.#suspicions.heard(id, detector.awake.now())
+    return this.#reported.delete(id) || isSuspected
+  }
+
+  /** A member has answered neither a direct nor an indirect probe. */
+  silent (id: string): void {
+    const { self, table, detector, transport } = this.#init
+    const known = table.get(id)
+    if (!isPresent(known)) return
+    const reported = this.#reported.get(id)
+    this.#reported.delete(id)
+    // a newer record of the member may have arrived since that report
+    if (reported !== undefined && supersedes(reported, known)) {
+      this.#apply(reported)
+    } else if (this.#lastProbed.has(id)) {
+      this.declareDead(id)
+    } else {
+      const record: MemberRecord = { ...known, state: 'suspect' }
+      this.#apply(record)
+      if (this.#suspicions.accuse(id, self, detector.awake.now())) transport.publish(record)
+    }
+  }
+
+  /** Declares a member dead, and gossips that soon. @param hasEnded - see {@link MemberChange.hasEnded} */
+  declareDead (id: string, hasEnded = false): void {
+    const { table, timers, random, transport } = this.#init
+    const known = table.get(id)
+    if (!isPresent(known)) return
+    const record: MemberRecord = { ...known, state: 'dead' }
+    this.#apply(record, { hasEnded })
+    const delay = random() * Math.min(DEATH_DELAY.max, DEATH_DELAY.perMember * table.presentCount)
+    timers.after(delay, () => { transport.publish(record) }, `dead ${id}`)
+  }
+
+  /** Once a period: probes suspected members whose time is up one last time. Those that stay silent are dead. */
+  probeExpired (): void {
+    const { table, detector } = this.#init
+    for (const id of this.#suspicions.due(detector.awake.now(), table.presentCount).slice(0, MAX_LAST_PROBES)) {
+      this.#lastProbed.add(id)
+      void detector.probe(id)
+    }
+  }
+
+  /**
+   * Whether a peer's report about another is enough: the sponsor's always is, and anybody's about a present member.
+   * Otherwise the member has to send its own record.
+   */
+  #isTrusted (by: string, known: MemberRecord | undefined): boolean {
+    return by === this.sponsor || isPresent(known)
+  }
+}
