@@ -1,5 +1,5 @@
-// How fast is this library, beside what else one could take? The contestants' servers run in processes of their own, as in
-// real life; what counts are ratios within one run, because machines are noisy.
+// Compares groupcache with the alternatives. Each contestant's server runs in a separate process, as in production.
+// Machines are noisy, so only the ratios within one run are meaningful.
 //
 //   npm run bench -- [--quick] [--only remote,large,batch,cold,start,local] [--json FILE] [--help]
 //   npm run bench -- service [--help]     a whole web service, with each cache
@@ -25,7 +25,7 @@ async function run (options: BenchOptions): Promise<void> {
   try {
     for (const scenario of chosen) rows.push(...(await runScenario(scenario, options, progress)).map(reportRow))
   } finally {
-    // what was found before a failure is told, too
+    // also print the results from before a failure
     progress.clear()
     if (rows.length > 0) console.log(table(rows))
     const missing = missingLines(rows)
@@ -34,7 +34,7 @@ async function run (options: BenchOptions): Promise<void> {
   if (options.json !== undefined) await writeFile(options.json, toJson(rows, machine, date, options))
 }
 
-/** Minutes of work are not to end in a folder that is not there. */
+/** Fails before the run, not after it, if the output file cannot be written. */
 async function checkWritable (file: string): Promise<void> {
   try {
     await (await open(file, 'a')).close()
@@ -55,7 +55,7 @@ async function chosenOptions (): Promise<BenchOptions | 'help' | undefined> {
   }
 }
 
-// what is done at an exit is done then, too
+// so that the exit handlers run
 for (const [signal, code] of [['SIGINT', 130], ['SIGTERM', 143]] as const) process.once(signal, () => { process.exit(code) })
 
 const options = process.argv[2] === 'service' ? undefined : await chosenOptions()

@@ -8,12 +8,12 @@ import type { Group, StandaloneGroupcache } from 'groupcache'
 
 export interface Traffic {
   seed: number
-  /** Gets a second. */
+  /** Gets per second. */
   rate: number
-  /** Keys of each get: with more than one they are asked for by `getMany`, like the products on a page. */
+  /** Keys per get. More than one are read with `getMany`, like the products on a page. */
   list: number
   keys: number
-  /** Of the gets, those of keys that nobody asked for before. */
+  /** The fraction of gets that are for new keys. */
   fresh: number
 }
 
@@ -79,7 +79,7 @@ async function get (keys: string[]): Promise<void> {
   report.took.push(performance.now() - begin)
 }
 
-/** As many as are due by the clock, whether or not those before have their answers. */
+/** Starts gets at a fixed rate, whether or not the earlier ones have been answered. */
 function begin ({ seed, rate, list, keys, fresh }: Traffic): void {
   const random = generator(seed)
   const rank = zipf(Math.floor(keys / list), 1, random)

@@ -44,7 +44,7 @@ const program = await compile(new URL('./deploy-member.ts', import.meta.url))
 
 let writes: Writes
 
-/** How often each key was loaded, by whichever process. */
+/** How often each key was loaded, in all processes together. */
 const loads = new Map<string, number>()
 let loadCount = 0
 let againCount = 0
@@ -166,7 +166,7 @@ async function rollingRestart (end: (process: Process) => Promise<void>): Promis
   }
 }
 
-/** Kills so many at once, and says when the last survivor knew, and what was loaded again. */
+/** Kills `count` processes at once, and prints when the last survivor noticed, and what was loaded again. */
 async function kill (count: number): Promise<void> {
   await delay(1_000)
   const victims = cluster.splice(1, count)

@@ -1,6 +1,6 @@
-// Keys as people ask for them: few of them often.
+// Seeded random numbers, and the Zipf distribution, in which a few keys get most of the requests.
 
-/** Numbers from 0 to 1 that depend on the seed alone, which is not 0. */
+/** Returns a generator of numbers from 0 to 1. The seed must not be 0. */
 export function generator (seed: number): () => number {
   let state = seed
   return () => {

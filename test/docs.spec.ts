@@ -1,4 +1,4 @@
-// What the documents say of metrics, warnings and errors is what there is.
+// Checks the documentation of metrics, warnings and errors against the source.
 
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
@@ -19,12 +19,12 @@ describe('the documents', () => {
   })
   after(stopNodes)
 
-  it('list all metrics, and none that there is not', () => {
+  it('list exactly the metrics that exist', () => {
     const listed = [...read('operating.md').matchAll(/^\| `(groupcache_\w+)` \|/gm)].map(([, name]) => name)
     expect(listed.sort()).to.deep.equal(names)
   })
 
-  it('have a dashboard that asks for metrics that there are', () => {
+  it('have a dashboard that queries only existing metrics', () => {
     const dashboard = JSON.parse(read('grafana/groupcache.json')) as { panels: Array<{ title: string, targets: Array<{ expr: string }> }> }
     for (const { title, targets } of dashboard.panels) {
       for (const { expr } of targets) {
@@ -35,13 +35,13 @@ describe('the documents', () => {
     }
   })
 
-  it('have the texts of warnings and errors as they are, and all codes of warnings', () => {
+  it('quote warnings and errors correctly, and list every warning code', () => {
     const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => readFileSync(`${SRC}${file}`, 'utf8')).join('\n').replaceAll('\\`', '')
     const manual = read('troubleshooting.md')
     const rows = manual.slice(manual.indexOf('## Warnings')).split('\n').filter(line => line.startsWith('| `')).map(line => line.split(' | '))
     expect(rows.length).to.be.greaterThan(30)
     for (const [name = '', says = ''] of rows) {
-      // what stands between the names, numbers and reasons
+      // the fixed text between the placeholders
       const parts = [...says.matchAll(/`([^`]+)`/g)].flatMap(([, text = '']) => text.split('…')).map(part => part.trim()).filter(part => /\w{4}/.test(part))
       expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
     }
@@ -50,7 +50,14 @@ describe('the documents', () => {
     expect([...codes].filter(code => !manual.includes(`\`${code}\``))).to.deep.equal([])
   })
 
-  it('name tests of each threat that there are', () => {
+  it('repeat in the README only rows of the performance page', () => {
+    const [, section = ''] = /^## Performance$(.*?)^## /ms.exec(read('../README.md')) ?? []
+    const rows = section.split('\n').filter(line => line.startsWith('|'))
+    expect(rows.length).to.be.greaterThan(2)
+    expect(read('performance.md').split('\n')).to.include.members(rows)
+  })
+
+  it('name only existing tests for the threats', () => {
     const named = [...read('internals/reliability.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
     expect(named.length).to.be.greaterThan(20)
     expect(named.filter(file => !existsSync(new URL(`../${file}`, import.meta.url)))).to.deep.equal([])

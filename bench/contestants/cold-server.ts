@@ -6,7 +6,7 @@ import type { StandaloneGroupcache } from 'groupcache'
 
 let cache: StandaloneGroupcache | undefined
 
-/** In place of the member that was here before, if there was one. */
+/** Replaces this process's previous member, if it had one. */
 async function start ({ name, size, addresses }: { name: string, size: number, addresses: string[] }): Promise<void> {
   await cache?.stop()
   cache = await createGroupcache({ name, discovery: [bootstrap(addresses)], listen: ['/ip4/127.0.0.1/tcp/0'], handOver: { timeout: 0 } })

@@ -1,4 +1,4 @@
-// Keys that nobody has asked for yet, so that each get is a load: in a cluster that has just started, in one that is a minute old, and
+// Measures gets of new keys, each of which is a load: in a cluster that has just started, in one that is a minute old, and
 // without any cache.
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import type { Ours } from './groupcache.js'
 const SERVERS = 2
 /** Milliseconds that a load takes. */
 const LOAD_TIME = 5
-/** Milliseconds from its start on that a cluster counts as new, and from when on as old: see TAKE_OVER_WINDOW. */
+/** A cluster counts as new until the first age in milliseconds, and as old from the second. */
 const NEW_FOR = 3_000
 const OLD_AFTER = 61_000
 
@@ -24,12 +24,12 @@ export async function loadSlowly (size: number): Promise<Uint8Array> {
 
 let lastKey = 0
 
-/** Asks for another key each time. */
+/** Gets a new key each time. */
 function newKeys (size: number, get: (key: string) => Promise<Uint8Array>): Contestant['rate'] {
   return inLoops([undefined], async () => { checkSize(await get(`new key ${++lastKey}`), size) })
 }
 
-/** Three members that know of each other. Their processes may have had others before, so that what is measured is no compiler that warms up. */
+/** Starts three connected members. Their processes are reused, so that V8's warm-up is not measured. */
 async function startCluster (size: number, servers: readonly ServerProcess[]): Promise<Contestant> {
   const addresses: string[] = []
   for (const [i, server] of servers.entries()) addresses.push(await server.ask({ name: `member ${i + 1}`, size, addresses }))
@@ -47,7 +47,7 @@ async function endAll (servers: readonly ServerProcess[]): Promise<void> {
   await Promise.all(servers.map(server => server.end()))
 }
 
-/** Each round has a cluster of its own, from its first moment on, and takes as long as that is new. */
+/** Each round starts its own cluster, and lasts as long as that cluster counts as new. */
 export async function openJustStarted (size: number): Promise<Ours> {
   const servers = startServers()
   const rate: Contestant['rate'] = async inFlight => {

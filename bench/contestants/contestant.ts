@@ -1,7 +1,7 @@
-// What takes part in the bench, and what all who take part are given.
+// The interface of a benchmark's contestants, and the keys and values that they all get.
 
 export interface Work {
-  /** What is asked for, in turn. This node's own contestant picks them, such that other members own them. */
+  /** The keys to get, in turn. The groupcache contestant picks keys that other members own. */
   readonly keys: readonly string[]
   /** Bytes of each value. */
   readonly size: number
@@ -9,9 +9,9 @@ export interface Work {
 
 export interface Contestant {
   /**
-   * Answers a second, with `inFlight` loops that each wait for their answer, for `ms` milliseconds.
+   * Runs `inFlight` loops for `ms` milliseconds, each waiting for its answer. Returns the answers per second.
    *
-   * @throws when an answer is not the one that was to come
+   * @throws when an answer is wrong
    */
   rate (inFlight: number, ms: number): Promise<number>
   /** Ends its processes, too. */
@@ -20,14 +20,14 @@ export interface Contestant {
 
 export type Open = (work: Work) => Promise<Contestant>
 
-/** What a contestant needs is not on this machine; the message says what, and how to get it. The others go on. */
+/** A contestant's prerequisite is not installed. The message says how to install it. */
 export class MissingError extends Error {
   override readonly name = 'MissingError'
 }
 
 /** Keys of one `getMany` or `mget`. */
 const BATCH = 100
-/** A store of this size is small beside any limit of theirs, so that every get is a hit. */
+/** The total size of the values. It is far below every contestant's limit, so every get is a hit. */
 const STORE_BYTES = 32 * 1024 * 1024
 const MAX_KEYS = 10_000
 
@@ -36,7 +36,7 @@ export function keyCount (size: number): number {
   return Math.min(MAX_KEYS, Math.floor(STORE_BYTES / size))
 }
 
-/** `count` keys that `isFit` holds for. */
+/** Returns `count` keys that satisfy `isFit`. */
 export function pickKeys (count: number, isFit: (key: string) => boolean): string[] {
   const keys: string[] = []
   for (let i = 0; keys.length < count; i++) {

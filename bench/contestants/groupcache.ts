@@ -1,4 +1,4 @@
-// This library, the whole public path: from group.get, or getMany, to its answer, hot cache off.
+// The groupcache contestant: get or getMany through the public API, without local copies.
 
 import { bytes, createGroupcache } from 'groupcache'
 import { batchesOf, checkBatch, checkSize, keyCount, pickKeys } from './contestant.js'
@@ -7,7 +7,7 @@ import { ServerProcess } from './server-process.js'
 import type { Contestant, Work } from './contestant.js'
 import type { Group } from 'groupcache'
 
-/** This library's own contestant, and what the others are to be given. */
+/** The groupcache contestant, with the keys that the other contestants get too. */
 export interface Ours extends Contestant {
   readonly work: Work
 }
@@ -16,7 +16,7 @@ export function openGroupcache (size: number): Promise<Ours> {
   return open(size, 1, (group, { keys }) => inLoops(keys, async key => { checkSize(await group.get(key), size) }))
 }
 
-/** Batches of keys that so many members own. */
+/** Gets batches whose keys are spread over `owners` members. */
 export function openGetMany (size: number, owners: number): Promise<Ours> {
   return open(size, owners, (group, { keys }) => inLoops(batchesOf(keys), async batch => { checkBatch(await group.getMany(batch), size) }))
 }
@@ -28,7 +28,7 @@ async function open (size: number, owners: number, rate: (group: Group<Uint8Arra
   try {
     const addresses = await Promise.all(servers.map((server, i) => server.ask({ name: `owner ${i + 1}`, size })))
     await cache.setPeers(addresses)
-    // all have the same ring, as in a cluster that finds itself
+    // all members get the same ring, as they would through discovery
     const all = [String(cache.multiaddrs[0]), ...addresses]
     for (const [i, server] of servers.entries()) await server.ask({ peers: all.filter(address => address !== addresses[i]) })
     const group = cache.group<Uint8Array>('bench', { load: () => { throw new Error('the owner answers every get') }, hot: false, codec: bytes() })

@@ -1,4 +1,4 @@
-// ioredis and a Redis server on the same machine: what a remote cache is compared with. Values are bytes here, too.
+// The ioredis contestants, with a Redis server on the same machine. Their values are bytes too.
 
 import { Redis } from 'ioredis'
 import { batchesOf, checkBatch, checkSize, valueOf } from './contestant.js'
@@ -9,7 +9,7 @@ import type { Contestant, Open, Work } from './contestant.js'
 export const openGet = openWith({}, getLoops)
 export const openAutoPipelining = openWith({ enableAutoPipelining: true }, getLoops)
 
-/** Each batch is asked for at all of so many servers at once, each of which has its part of the keys. */
+/** Splits each batch over several servers, and asks them all at once. */
 export function openMgets (servers: number): Open {
   return async ({ keys, size }) => {
     const parts = Array.from({ length: servers }, (_, part) => keys.filter((_, i) => i % servers === part))
@@ -39,7 +39,7 @@ function getLoops (redis: Redis, { keys, size }: Work): Contestant['rate'] {
 
 function openWith (options: { enableAutoPipelining?: boolean }, rate: (redis: Redis, work: Work) => Contestant['rate']): Open {
   return work => withServer('redis', {}, async (port, server) => {
-    // a server that is lost fails the bench at once
+    // losing the server fails the benchmark at once
     const redis = new Redis({ host: '127.0.0.1', port: Number(port), retryStrategy: () => null, ...options })
     redis.on('error', () => {})
     const value = Buffer.from(valueOf(work.size))

@@ -1,4 +1,4 @@
-// Values in this process's own memory: this library beside lru-cache, which does nothing but keep them.
+// Measures hits in this process's own memory, with groupcache and with lru-cache.
 
 import { bytes, createGroupcache } from 'groupcache'
 import { LRUCache } from 'lru-cache'

@@ -1,16 +1,16 @@
-// How answers are counted: the same way for all contestants that run in this process.
+// The measuring loops, which all contestants share.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Contestant, Work } from './contestant.js'
 
-/** Calls between two looks at the clock, where a call takes less than the look. */
+/** Calls between two clock readings, for calls that are faster than reading the clock. */
 const CHUNK = 1_000
-/** Milliseconds between two turns of the event loop, where calls need none. */
+/** Milliseconds between two turns of the event loop, for calls that never yield. */
 const TURN_EVERY = 10
 
-/** Loops that take the next of `items` each, ask for it, and wait for the answer. */
+/** Runs loops that each take the next of `items`, request it, and wait for the answer. */
 export function inLoops<T> (items: readonly T[], ask: (item: T) => Promise<void>): Contestant['rate'] {
-  // one count for all loops and rounds, so that no item is asked for twice at a time
+  // one counter for all loops and rounds, so that no item is requested twice at the same time
   let next = 0
   return async (inFlight, ms) => {
     let made = 0
@@ -27,9 +27,9 @@ export function inLoops<T> (items: readonly T[], ask: (item: T) => Promise<void>
 }
 
 /**
- * One loop of calls that take less than a microsecond. It is written out by each contestant: a function in between
- * would cost as much as what is measured. The event loop turns now and then, as in any service: without that, a node that
- * stands still for two seconds asks the others what it missed before it serves from memory again.
+ * Measures calls that take less than a microsecond. Each contestant writes its own inner loop, because an extra function
+ * call would cost as much as what is measured. The event loop turns regularly, as in any service. Otherwise a member
+ * would count as frozen after two seconds, and resync before it served from memory again.
  *
  * @param run - makes `count` calls, for items from the `first`-th on
  */
@@ -52,11 +52,11 @@ export function inChunks (run: (first: number, count: number) => void | Promise<
   }
 }
 
-/** What is under way at a time while things are put in place. */
+/** Limits what is in flight while the caches are filled. */
 const MAX_UNDER_WAY = 256
 const MAX_BYTES_UNDER_WAY = 4 * 1024 * 1024
 
-/** Asks for each key of `work` once, so that what is stored or loaded by that is there. */
+/** Requests each key of `work` once, to fill the cache. */
 export async function askOnce ({ keys, size }: Work, ask: (key: string) => Promise<void>): Promise<void> {
   const step = Math.min(MAX_UNDER_WAY, Math.ceil(MAX_BYTES_UNDER_WAY / size))
   for (let i = 0; i < keys.length; i += step) await Promise.all(keys.slice(i, i + step).map(ask))

@@ -1,9 +1,9 @@
-// The other process of the shops' database: runs a PostgreSQL of its own for as long as it runs itself.
+// Runs a temporary PostgreSQL server for the shops, for as long as this process runs.
 
 import { startPrivatePostgres } from '../../examples/fastify-postgres/private-postgres.js'
 import type { Answer } from './server-process.js'
 
-/** For several shops with four workers each, and what is counted of their queries. */
+/** Enough connections for several shops with four workers each, and the extension that counts their queries. */
 const SETTINGS = { shared_preload_libraries: 'pg_stat_statements', max_connections: '500' }
 
 async function start (): Promise<Answer> {
@@ -15,6 +15,6 @@ async function start (): Promise<Answer> {
 }
 
 process.on('message', () => { void start().then(answer => { process.send?.(answer) }) })
-// signals may reach all processes of a terminal; this one ends after the bench, and takes the server and its folder with it
+// Ctrl-C reaches all processes of a terminal. This one exits after the benchmark, and then removes the server and its directory.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {})
 process.on('disconnect', () => { process.exit() })

@@ -1,5 +1,5 @@
-// The other process of the ioredis contestants: runs a redis-server of its own on a free port of loopback, for as long as it
-// runs itself. Nothing is written to disk.
+// Runs a temporary redis-server on a free loopback port, for as long as this process runs. Nothing is written to
+// disk.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -26,7 +26,7 @@ let redis: ChildProcess | undefined
 
 /** @returns what went wrong, unless it is ready */
 async function tryPort (port: number): Promise<string | undefined> {
-  // the name of no file, so that nobody's old data are read
+  // a file that does not exist, so that no old data is read
   const args = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no', '--daemonize', 'no', '--dir', tmpdir(), '--dbfilename', `groupcache-bench-${process.pid}.rdb`]
   const child = spawn('redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] })
   redis = child

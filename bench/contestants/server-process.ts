@@ -1,4 +1,4 @@
-// The other process of a contestant. It ends itself when its channel to this one closes, so it ends whatever ends this one.
+// A contestant's server process. It exits when its IPC channel closes, so it never outlives this process.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ export class ServerProcess {
 
   /**
    * @returns the address that it answers with
-   * @throws MissingError when it lacks something
+   * @throws MissingError when a prerequisite is not installed
    */
   async ask (request: object): Promise<string> {
     const answered = new AbortController()

@@ -1,4 +1,4 @@
-// How soon a process has what it imports: each round starts processes of its own, and has them say what the import took.
+// Measures the cost of importing a package. Each round starts new processes, which report what their import took.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -7,17 +7,17 @@ import type { Contestant } from './contestant.js'
 import type { Ours } from './groupcache.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-/** Of a round at the least. */
+/** The minimum number of processes per round. */
 const MIN_STARTS = 3
 
-/** Milliseconds of a processor that one import takes: other programs on the machine only add to what a clock says. */
+/** Milliseconds of CPU time for one import. Unlike wall time, it hardly depends on other programs. */
 async function importTime (name: string): Promise<number> {
   const code = `const before = process.cpuUsage(); await import('${name}'); const { user, system } = process.cpuUsage(before); console.log((user + system) / 1000)`
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code], { cwd: ROOT })
   return Number(stdout)
 }
 
-/** Imports that a processor does in a second, by the quickest of a round. */
+/** Imports per second of CPU time, from the fastest import of a round. */
 function imports (name: string): Contestant['rate'] {
   return async (_inFlight, ms) => {
     let shortest = Infinity

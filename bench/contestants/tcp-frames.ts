@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net'
 
 const HEAD = 8
-/** Longer batches are written part by part: to copy them together would cost more than the writes. */
+/** Longer batches are written in parts, because joining them would cost more than the extra writes. */
 const MAX_JOINED = 64 * 1024
 
 /** Collects the frames of a tick into one write, or as many as `most` says. */
@@ -33,11 +33,11 @@ export function frameWriter (socket: Pick<Socket, 'write' | 'cork' | 'uncork'>):
   }
 }
 
-/** Finds the frames in the chunks of a socket. What it hands on may share a chunk's memory. */
+/** Splits a socket's chunks into frames. A frame may share memory with its chunk. */
 export function frameReader (onFrame: (id: number, payload: Buffer) => void): (chunk: Buffer) => void {
   let chunks: Buffer[] = []
   let length = 0
-  /** Bytes without which there is nothing to do: each chunk is copied once, however many a frame takes. */
+  /** Bytes needed before parsing can continue, so that each chunk is copied only once, however long a frame is. */
   let needed = HEAD
   return chunk => {
     chunks.push(chunk)

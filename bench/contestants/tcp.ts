@@ -1,5 +1,5 @@
-// Raw TCP in Node with the same shape of work: frames with a length and an id, collected the same way, answers
-// matched by id. No encryption, no routing, no cache: the ceiling.
+// The raw TCP contestant: frames with a length and an id, batched as groupcache does, and answers matched by id.
+// It has no encryption, routing or cache, so it shows the upper limit for Node.js.
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -34,7 +34,7 @@ export function openTcp ({ keys, size }: Work): Promise<Contestant> {
     const get = (key: string): Promise<Buffer> => new Promise((resolve, reject) => {
       const id = ++lastId
       pending.set(id, { resolve, reject })
-      // as this library does: half of what is open is not held for the rest of the tick
+      // as in groupcache, half of the open requests are sent before the tick ends
       write(id, Buffer.from(key), Math.max(MIN_HALF, pending.size / 2))
     })
     return {

@@ -78,7 +78,7 @@ export class Database {
     return new Map(rows.map(({ product, cents }) => [String(product), cents]))
   }
 
-  /** Ids of the products on a page, those that sell best first. @param page - category and page, as in `12/0` */
+  /** The ids of the products on a page, best sellers first. @param page - category and page, as in `12/0` */
   async page (page: string): Promise<number[]> {
     const [category, number] = page.split('/').map(Number) as [number, number]
     return this.#ids('page', 'select id from products where category = $1 order by sales desc, id limit $2 offset $3', [category, PAGE, number * PAGE])

@@ -1,4 +1,4 @@
-// One shop: a primary that keeps its workers running, replaces them or kills one when the bench says so, and ends with the bench.
+// One shop: a primary that keeps its workers running, and replaces or kills them when the benchmark says so.
 
 import cluster from 'node:cluster'
 import { once } from 'node:events'
@@ -28,13 +28,13 @@ function primary (): void {
   let settings: ShopSettings
   let port = 0
 
-  /** Resolves when it takes visitors. */
+  /** Resolves when the worker listens. */
   const start = async (i: number): Promise<void> => {
     const worker = workers[i] = cluster.fork({ SHOP: JSON.stringify(settings) })
     const ended = once(worker, 'exit').then(([code, signal]) => `a worker ended with ${String(signal ?? code)}`)
     const [address] = await Promise.race([once(worker, 'listening'), ended.then(how => { throw new Error(`${how} before it listened`) })]) as [AddressInfo]
     port = address.port
-    // a worker that ends although nobody replaces it is started again
+    // restart a worker that exits without having been replaced
     void ended.then(() => { if (workers[i] === worker) void start(i) })
   }
 
@@ -67,7 +67,7 @@ async function worker (settings: ShopSettings): Promise<void> {
   const cache = await openCache(settings.cache, settings)
   const server = createServer(createShop(cache, new Database(settings.databaseUrl)))
 
-  // each as its users write it
+  // each shop shuts down as users of its cache would write it
   if (settings.cache === 'groupcache') (await import('groupcache')).stopOnSignals(cache, { server })
   else {
     process.once('SIGTERM', () => {

@@ -1,4 +1,4 @@
-// The shop's API: what visitors ask for most, each with the freshness that it needs.
+// The shop's API: its most frequent requests, each cached for as long as its data allows.
 
 import express from 'express'
 import type { Cache } from './caches.js'
@@ -14,7 +14,7 @@ export function createShop (cache: Cache, database: Database): express.Express {
   const prices = cache.lists('prices', ids => database.prices(ids), MINUTE)
   const pages = cache.values('pages', page => database.page(page), 5 * MINUTE)
   const searches = cache.values('searches', words => database.search(words), MINUTE)
-  // never old: who changes a cart removes it
+  // must never be stale, so every change removes the cart
   const carts = cache.values('carts', visitor => database.cart(visitor), 10 * MINUTE)
 
   const offers = async (ids: readonly number[]): Promise<Offer[]> => {

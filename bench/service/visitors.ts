@@ -1,4 +1,4 @@
-// The shop's traffic: visitors who come through a load balancer, which keeps connections to all workers and spreads requests over them.
+// The shop's traffic, sent as a load balancer would: over persistent connections that are spread over all workers.
 
 import { Client } from 'undici'
 import { generator, zipf } from '../zipf.js'
@@ -6,9 +6,9 @@ import { CATEGORIES, PRODUCTS, WORDS } from './database.js'
 
 /** Milliseconds. */
 const TIMEOUT = 20_000
-/** Connections that are kept. More are made where requests wait, and closed after. */
+/** Persistent connections. More are opened while requests wait, and closed afterwards. */
 const KEPT = 40
-/** Requests under way at a steady rate: more wait until some are answered, so that a shop that cannot keep up is not buried. */
+/** The most requests in flight at a steady rate, so that a shop that falls behind is not overwhelmed. */
 const MOST_OPEN = 1_000
 /** Error codes of a connection that its worker has closed. */
 const CLOSED = ['ECONNRESET', 'EPIPE', 'UND_ERR_SOCKET']
@@ -35,16 +35,16 @@ export class Visitors {
   readonly #product: () => number
   readonly #category: () => number
   readonly #words: () => number
-  /** Connections without a request, the one that has been so the longest first. */
+  /** Idle connections, the longest idle first. */
   readonly #free: Client[] = []
   readonly #busy = new Set<Client>()
-  /** The last quantity that each line of a cart was changed to, by its path. Each change is a larger one, so that an old cart shows. */
+  /** The latest quantity of each cart line, by its path. Quantities only grow, so a smaller one is stale. */
   readonly #quantities = new Map<string, number>()
   /** Lines that are being changed, or whose change failed: in the end they may have either quantity. */
   readonly #unknown = new Set<string>()
   #visits = { took: [] as number[], failed: 0, retried: 0, stale: 0 }
 
-  /** @param name - of the visitors, whose carts are their own */
+  /** @param name - the prefix of the visitors' names, which keeps the carts of different shops apart */
   constructor (port: number, name: string, seed: number) {
     this.#origin = `http://127.0.0.1:${port}`
     this.#name = name

@@ -1,4 +1,4 @@
-// Where figures come from: without it they say little.
+// Describes the machine and the versions with which the figures were measured.
 
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
@@ -9,7 +9,7 @@ export interface Machine {
   readonly cpu: string
   readonly cores: number
   readonly system: string
-  /** Of the minute before the bench: other programs change even ratios. */
+  /** The load average of the minute before the benchmark. Other programs affect even the ratios. */
   readonly load: number
   readonly node: string
   readonly ioredis: string

@@ -1,12 +1,13 @@
-// What the command line says.
+// Parses the benchmark's command line.
 
 import { parseArgs } from 'node:util'
 import { PARTS, REMOTE_IN_FLIGHT } from './scenarios.js'
 import type { Part } from './scenarios.js'
 
-export const HELP = `How fast is groupcache, beside what else one could take? Ratios of medians within one run.
+export const HELP = `Compares single operations of groupcache with the alternatives, as ratios of medians within one run.
 
   npm run bench -- [options]
+  npm run bench -- service [--help]    a whole web service instead
 
   --quick              fewer and shorter rounds: less than a minute in all
   --only PARTS         some of ${PARTS.join(',')}; default: all
@@ -14,7 +15,7 @@ export const HELP = `How fast is groupcache, beside what else one could take? Ra
   --rounds COUNT       of each contestant and row, after one that warms up; default: 7, quick: 3
   --round-ms MS        how long each takes; default: 1000, quick: 120
   --json FILE          writes the figures of all rounds there as well
-  --help               this
+  --help               prints this text
 
 ioredis needs redis-server (on Debian: apt-get install redis-server). Without it, its rows are left out.
 `
@@ -56,7 +57,7 @@ export function readOptions (args: readonly string[]): BenchOptions | 'help' {
   }
 }
 
-/** As many keys there are: no key is asked for twice at a time. */
+/** The number of keys, because no key is requested twice at the same time. */
 const MAX_IN_FLIGHT = 10_000
 const MAX_ROUNDS = 1_000
 const MAX_ROUND_MS = 600_000

@@ -1,15 +1,15 @@
-// What the processors do for a call, here and in the processes that answer: on a busy machine that is what is paid for. Contestants take turns, so all that
-// was started by this process works for the one whose turn it is.
+// Reads the CPU time of this process and of its children. Contestants take turns, so the children's time belongs to the
+// contestant whose turn it is.
 
 import { readFileSync, readdirSync } from 'node:fs'
 
-/** Milliseconds in which Linux counts the time of whole processes. */
+/** Linux counts the CPU time of whole processes in ticks of this many milliseconds. */
 const TICK = 10
 
-/** Milliseconds of processor time: of this process, and of all that it has started. */
+/** Milliseconds of CPU time of this process, and of all its descendants. */
 export interface ProcessorTime { readonly here: number, readonly there: number }
 
-/** So far; undefined where the system does not say it, which is everywhere but on Linux. */
+/** The CPU time so far; undefined except on Linux. */
 export function processorTime (): ProcessorTime | undefined {
   const { user, system } = process.cpuUsage()
   try {
@@ -19,16 +19,16 @@ export function processorTime (): ProcessorTime | undefined {
   }
 }
 
-/** With what it has started itself. */
+/** Includes the process's descendants. */
 function timeOf (pid: number): number {
   const own = readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]) / 1e6, 0)
   return childrenOf(pid).reduce((sum, child) => sum + timeOf(child), own)
 }
 
-/** Of a process and all that it has started, ended or not, in steps of 10 ms; NaN where the system does not say it. */
+/** The CPU time of a process and its descendants, including ended ones, in steps of 10 ms. NaN except on Linux. */
 export function timeOfAll (pid: number): number {
   try {
-    // after the name, which may have blanks: user and system time of its own, and of children that have ended
+    // skip the name, which may contain spaces; then take the user and system times of the process and of its ended children
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/^.*\) /s, '').split(' ').slice(11, 15)
     return childrenOf(pid).reduce((sum, child) => sum + timeOfAll(child), fields.reduce((sum, ticks) => sum + Number(ticks) * TICK, 0))
   } catch {

@@ -1,4 +1,4 @@
-// What runs now, and how long it goes on, in one line of a terminal. Says nothing where stderr is none.
+// Shows the current step and the remaining time in one line, if stderr is a terminal.
 
 export class Progress {
   readonly #out: Pick<NodeJS.WriteStream, 'isTTY' | 'write'>
@@ -14,12 +14,12 @@ export class Progress {
     this.#roundMs = roundMs
   }
 
-  /** Something that takes time and is no round. */
+  /** Shows a step that is not a round. */
   say (what: string): void {
     this.#show(what)
   }
 
-  /** Something to be known before the end. Stays, and is told once. */
+  /** Prints a permanent line, once for each text. */
   note (text: string): void {
     if (this.#noted.has(text)) return
     this.#noted.add(text)

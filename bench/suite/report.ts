@@ -1,4 +1,4 @@
-// What came out: medians, spread, and our ratio to each contestant beside what is aimed at.
+// Formats the results: medians, ranges, and groupcache's ratio to each contestant next to its target.
 
 import { median } from './median.js'
 import { missingLine } from './rounds.js'
@@ -10,15 +10,15 @@ import type { Part } from './scenarios.js'
 
 interface Figures {
   readonly contestant: string
-  /** Calls a second, of each round; a call of a batch is for 100 keys. */
+  /** Calls per second in each round. A batch call is for 100 keys. */
   readonly rounds: readonly number[]
   readonly median: number
   readonly min: number
   readonly max: number
-  /** Microseconds of processor time for a call: here, and in the processes that answer. Medians; absent where the system does not say it. */
+  /** Median microseconds of CPU time per call, in this process and in the servers. Absent except on Linux. */
   readonly here?: number
   readonly there?: number
-  /** Our median divided by this one's; not for ourselves. */
+  /** groupcache's median divided by this contestant's. Absent for groupcache itself. */
   readonly ratio?: number
   readonly target?: number
   readonly met?: boolean
@@ -62,7 +62,7 @@ export function reportRow ({ scenario: { part, what, size }, row: { inFlight, ta
 
 const HEAD = ['what', 'in flight', 'contestant', 'calls/s', 'min–max', 'µs here + there', 'groupcache ÷ it', 'target', '']
 
-/** A table in Markdown, its columns in line. */
+/** A Markdown table with aligned columns. */
 export function table (rows: readonly ReportRow[]): string {
   const lines = rows.flatMap(({ what, inFlight, figures, missing }) => [
     ...figures.map(({ contestant, median, min, max, here, there, ratio, target, met }) =>

@@ -1,4 +1,4 @@
-// Runs a scenario: its contestants take turns, so that a noisy minute of the machine meets all of them.
+// Runs a scenario. Its contestants take turns, so that noise on the machine affects them equally.
 
 import { MissingError } from '../contestants/contestant.js'
 import { processorTime } from './processor-time.js'
@@ -9,12 +9,12 @@ import type { ProcessorTime } from './processor-time.js'
 import type { Progress } from './progress.js'
 import type { Part, Row, Scenario } from './scenarios.js'
 
-/** What each contestant did in each round, in calls a second; of those that are missing, why. */
+/** Each contestant's calls per second in each round, or the reason why it is missing. */
 export interface Outcome {
   readonly scenario: Pick<Scenario, 'part' | 'what' | 'size'>
   readonly row: Row
   readonly rates: ReadonlyMap<string, readonly number[]>
-  /** Milliseconds of processor time that a call took in each round, where the system says it. */
+  /** Milliseconds of CPU time per call in each round, on Linux. */
   readonly costs: ReadonlyMap<string, readonly ProcessorTime[]>
   readonly missing: ReadonlyMap<string, string>
 }
@@ -23,7 +23,7 @@ export function missingLine (name: string, why: string): string {
   return `missing: ${name}: ${why}`
 }
 
-/** Their rounds start processes, and what that takes is no part of a call. */
+/** These rounds start processes, whose CPU time does not belong to a call. */
 const STARTING: readonly Part[] = ['cold', 'start']
 
 type Rounds = Pick<BenchOptions, 'rounds' | 'roundMs'>

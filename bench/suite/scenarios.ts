@@ -1,4 +1,4 @@
-// What is measured, who takes part, and what is aimed at.
+// The scenarios, with their contestants and targets.
 
 import { openJustStarted, openMinuteOld, openWithoutCache } from '../contestants/cold.js'
 import { openGetMany, openGroupcache } from '../contestants/groupcache.js'
@@ -9,7 +9,7 @@ import { openTcp } from '../contestants/tcp.js'
 import type { Open } from '../contestants/contestant.js'
 import type { Ours } from '../contestants/groupcache.js'
 
-/** What can be run alone. */
+/** The parts that --only can select. */
 export const PARTS = ['remote', 'large', 'batch', 'cold', 'start', 'local'] as const
 export type Part = typeof PARTS[number]
 
@@ -18,7 +18,7 @@ export const OURS = 'groupcache'
 
 export interface Row {
   readonly inFlight: number
-  /** Ratios of our median to the contestant's that are aimed at. */
+  /** The target for groupcache's median divided by each contestant's. */
   readonly targets: Readonly<Record<string, number>>
 }
 
@@ -37,7 +37,7 @@ export const REMOTE_IN_FLIGHT = [1, 16, 64, 256]
 
 const REMOTE_OTHERS = { 'raw TCP': openTcp, ioredis: openGet, 'ioredis, auto-pipelining': openAutoPipelining }
 
-/** Both ways of ioredis have the same target: users take the one that is quicker for them. */
+/** ioredis has the same target with and without auto-pipelining, because users choose whichever is faster for them. */
 function remoteTargets (tcp: number, ioredis: number): Record<string, number> {
   return { 'raw TCP': tcp, ioredis, 'ioredis, auto-pipelining': ioredis }
 }

@@ -19,20 +19,20 @@ export interface Options {
 
 export const usage = `Usage: npm run demo -- [options]
 
-Several Node.js processes share one cache in front of a Postgres that holds the cities of the world. Half way
-one of them is killed, and another one joins. To compare, the same reads go to the database alone, in turns.
+Several Node.js processes share one cache in front of a Postgres that holds the cities of the world. Halfway
+through, one of them is killed, and another joins. For comparison, the same reads also run without the cache.
 
   --nodes N     processes to start, 2 to 16                     (default 5)
   --seconds N   how long the workload runs, 4 to 600            (default 25)
-  --rate N      gets per second, all together, 10 to 10000      (default 200 a core, 1000 at the most)
-  --no-kill     do not kill a node half way
+  --rate N      gets per second in total,     10 to 10000      (default 200 per core, at most 1000)
+  --no-kill     do not kill a node halfway
   --no-compare  do not repeat the reads without the cache
   --open        open the live page in a browser
   --seed N      repeat the workload of an earlier run, 0 to 4294967295
   --help        show this
 
-  DATABASE_URL  environment variable: use this Postgres instead of the embedded one. The demo makes
-                a schema of its own there and drops it at the end.
+  DATABASE_URL  environment variable: use this Postgres instead of the embedded one. The demo creates
+                its own schema there and drops it at the end.
 `
 
 /** Returns the options, or 'help'. @throws Error that names the option, and the expected and the actual value */

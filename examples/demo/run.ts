@@ -97,10 +97,10 @@ export class Run {
     }
     const counting = setInterval(() => { void countQueries().catch(() => {}) }, countInterval)
     try {
-      this.#say(`the ${asked} largest cities are read once, as a service that has run for a while has read what is asked for`)
+      this.#say(`the ${asked} largest cities are read once, to warm the cache`)
       await this.#fill(random)
       this.firstQueries = await this.#database.queries('cache')
-      this.#say(`asking for ${rate} cities a second during ${seconds} s, in the order of seed ${seed}${this.#options.compare ? '; the cache and the database alone take turns' : ''}`)
+      this.#say(`asking for ${rate} cities per second for ${seconds} s, with seed ${seed}${this.#options.compare ? '; reads with and without the cache take turns' : ''}`)
       this.#startedAt = performance.now()
       await this.#together(this.#readInTurns(random), this.#incidents())
     } finally {
@@ -167,7 +167,7 @@ export class Run {
     await this.#workloadReaches(joinAt)
     const [newcomer] = this.cluster.add(1)
     await this.cluster.formed()
-    this.#say(`${newcomer?.name} has joined; the keys that are its own now come from their previous owners`)
+    this.#say(`${newcomer?.name} has joined; it gets the values of its keys from their previous owners`)
     await pause(afterJoin, undefined, { signal: this.#signal })
     this.#isOver = true
   }

@@ -1,4 +1,4 @@
-// The TypeScript in the documents is what the compiler accepts, and what can be run here runs. Needs the build: it imports the package by its name.
+// Compiles the TypeScript in the documents, and runs the blocks that can run here. Needs the build, because they import the package by name.
 
 import { expect } from 'chai'
 import { rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ const snippets: Snippet[] = documents().flatMap(path => codeBlocks(readDocument(
   .filter(({ language }) => language === 'ts')
   .map(({ code, line }) => ({ name: `${path}:${line}`, code })))
 
-/** Each as a module of its own, beside prelude.d.ts. @returns what the compiler says, behind the line of the document */
+/** Compiles each snippet as its own module, with prelude.d.ts. @returns the errors, each with its line in the document */
 function errorsIn (snippets: readonly Snippet[]): string[] {
   const files = new Map(snippets.map((snippet, i) => [`${FOLDER}snippet-${i}.ts`, snippet]))
   const sources = new Map([...files].map(([file, { code }]) => [file, `${code}\nexport {}`]))
@@ -27,13 +27,13 @@ function errorsIn (snippets: readonly Snippet[]): string[] {
 describe('the code in the documents', function () {
   this.timeout(300_000)
 
-  it('is what the compiler accepts', () => {
+  it('compiles', () => {
     expect(snippets.filter(({ name }) => name.startsWith('README.md'))).to.not.have.length(0)
     expect(errorsIn(snippets)).to.deep.equal([])
   })
 
   // these blocks need packages that only the example installs, so they are compared instead of compiled
-  it('is that of the tested example, on the page about databases', () => {
+  it('matches the tested example on the page about databases', () => {
     const unindented = (code: string): string => code.trim().replaceAll(/^ +/gm, '')
     const example = unindented(readDocument('examples/database/drizzle.ts') + readDocument('examples/database/prisma.ts'))
     const excerpts = codeBlocks(readDocument('docs/with-your-database.md')).filter(({ language }) => language === 'typescript')
@@ -41,7 +41,7 @@ describe('the code in the documents', function () {
     for (const { code } of excerpts) expect(example).to.include(unindented(code))
   })
 
-  it('would be found out', () => {
+  it('is reported with its line if it does not compile', () => {
     const errors = errorsIn([
       { name: 'README.md:7', code: "await users.get('1')\nawait users.fetch('1')" },
       { name: 'README.md:20', code: "import { gone } from 'groupcache'\ngone()" },
