@@ -2,10 +2,10 @@
 // evicted values would wait for the garbage collector, which lets old garbage grow to several times what is alive:
 // 64 MiB of values were seen to take 240 MiB of the process.
 
+import { MAX_PACKED_BYTES } from '../util/constants.js'
+
 /** Short allocations share blocks of this size, each block for allocations of one size class. */
-const BLOCK_BYTES = 64 * 1024
-/** Longer values get their own buffers: they would waste too much of a block. */
-export const MAX_PACKED_BYTES = BLOCK_BYTES / 4
+const BLOCK_BYTES = 4 * MAX_PACKED_BYTES
 /** The smallest size class. */
 const UNIT = 8
 /** Limit on empty blocks that are kept for reuse; the others go to the garbage collector. */

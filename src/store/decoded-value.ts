@@ -3,7 +3,7 @@
 // Callers mostly change only the top level of a value: they sort a list, or a framework adds a property. Copying only
 // that level takes a fraction of a microsecond. Everything below it is frozen and shared.
 
-import { MAX_PACKED_BYTES } from './arena.js'
+import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { isPlainList } from './codec/plain-list.js'
 import { DATE_BYTES, HEAP_FACTOR, OBJECT_BYTES, SLOT_BYTES, freeze, shareDates } from './freeze.js'
 

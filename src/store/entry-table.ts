@@ -9,7 +9,8 @@
 
 import { markAsUntransferable } from 'node:worker_threads'
 import { addTo } from '../util/limits.js'
-import { MAX_PACKED_BYTES, OFFSET_MASK, allocatedBytes } from './arena.js'
+import { MAX_PACKED_BYTES } from '../util/constants.js'
+import { OFFSET_MASK, allocatedBytes } from './arena.js'
 import { ColumnGrower, FIRST_SLOTS } from './column-grower.js'
 import { HEAP_FACTOR } from './freeze.js'
 import type { DecodedValue } from './decoded-value.js'
@@ -113,8 +114,8 @@ export class EntryTable<V> {
   chances = new Uint8Array(FIRST_SLOTS)
   /** Differs from {@link ringEpoch} while the last change of the ring has not been applied to the entry. */
   epoch = new Uint8Array(FIRST_SLOTS)
-  /** 1 = a caller has read the value. */
-  isRead = new Uint8Array(FIRST_SLOTS)
+  /** How often the value was decoded in close succession; see value-decoder.ts. */
+  reads = new Uint8Array(FIRST_SLOTS)
   /** 1 = another member has received the value; see snapshot.ts. */
   isSent = new Uint8Array(FIRST_SLOTS)
   // columns on the heap, each only as long as needed for the slots that have a value there
@@ -272,7 +273,7 @@ export class EntryTable<V> {
     this.serial[slot] = (this.serial[slot] as number) + 1 & SERIAL_MASK
     this.usedAt[slot] = ++this.#node.time
     this.epoch[slot] = this.ringEpoch
-    this.popularUntil[slot] = this.uses[slot] = this.chances[slot] = this.isRead[slot] = this.isSent[slot] = 0
+    this.popularUntil[slot] = this.uses[slot] = this.chances[slot] = this.reads[slot] = this.isSent[slot] = 0
     this.#chain(slot)
     this.move(slot, list, lease)
     if (tags.length > 0) {

@@ -25,10 +25,15 @@ export type Victims = 'unneeded' | 'replicas' | 'any'
 /** As in groupcache: in a full cache, copies give way once they take more than this part of what owned values take. */
 export const HOT_SHARE = 1 / 8
 /**
- * A use is recent until more values than this fraction of the entries were stored. Two uses count as one if the first
- * is still recent: rendering one page asks for its values several times.
+ * Two uses count as one unless more values than this fraction of the entries were stored between them: rendering one
+ * page asks for its values several times.
  */
-const RECENT = 0.1
+const SAME_USE = 0.1
+/**
+ * A read is recent until more values than this fraction of the entries were stored. It is small, because a load costs
+ * far more than decoding a value again.
+ */
+const RECENT = 0.01
 /** Slots that each eviction first checks for a value that is too old to serve. */
 const CHECKED_FOR_EXPIRY = 4
 /** Decoded values that are checked before an entry is evicted. */
@@ -126,7 +131,7 @@ export class Eviction<V> {
     const elapsed = time - (table.usedAt[slot] as number)
     table.touch(slot)
     table.usedAt[slot] = time
-    if (elapsed === 0 || (table.list[slot] as number) > PROVEN || elapsed <= RECENT * this.mainItems) return
+    if (elapsed === 0 || (table.list[slot] as number) > PROVEN || elapsed <= SAME_USE * this.mainItems) return
     const uses = table.uses[slot] as number
     this.#ghosts.used(uses)
     this.#setUses(slot, Math.min(MAX_USES, uses + 1))

@@ -1,8 +1,8 @@
 // The methods of a group's memory that callers use until they have moved to GroupStore, which does all the work.
 
 import { hash32 } from '../cluster/ring/hash-ring.js'
-import { UNSET_TTL } from '../util/constants.js'
-import { MAX_PACKED_BYTES, memoryOf } from './arena.js'
+import { MAX_PACKED_BYTES, UNSET_TTL } from '../util/constants.js'
+import { memoryOf } from './arena.js'
 import { Entry } from './entry.js'
 import { keyFormOf } from './entry-table.js'
 import { Estate } from './estate.js'

@@ -6,8 +6,7 @@
 // `now` comes from the caller, so that a batch reads the clock once.
 
 import { hash32 } from '../cluster/ring/hash-ring.js'
-import { MAX_STAND_INS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
-import { MAX_PACKED_BYTES } from './arena.js'
+import { MAX_PACKED_BYTES, MAX_STAND_INS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
 import { ValueDecoder } from './value-decoder.js'
 import {
   COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf

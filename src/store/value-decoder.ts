@@ -1,6 +1,6 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
-import { MAX_PACKED_BYTES } from './arena.js'
+import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { onlyReads } from './codec/built-in.js'
 import { DecodedValue } from './decoded-value.js'
 import { PROVEN } from './entry-table.js'
@@ -16,6 +16,8 @@ import type { NodeMemory } from './node-memory.js'
  * many. Most values are never read again, and a dropped one leaves garbage of several times its size.
  */
 const KEEP_FIRST_READ = { fraction: 0.5, count: 65_536 }
+/** In a full cache, a value is kept decoded after this many reads in close succession. */
+const HOT_READS = 3
 
 export class ValueDecoder<V> {
   readonly #codec: Codec<V>
@@ -93,17 +95,18 @@ export class ValueDecoder<V> {
     const eviction = this.#eviction
     const { cost } = decoded
     if (cost === Infinity) return false
-    if (table.isRead[slot] === 0) {
-      table.isRead[slot] = 1
-      return table.kept.length < KEEP_FIRST_READ.count && eviction.hasRoom(cost, KEEP_FIRST_READ.fraction)
-    }
+    const isFirst = table.reads[slot] === 0
+    const reads = (table.reads[slot] = eviction.isRecent(usedAt)
+      ? Math.min(HOT_READS, (table.reads[slot] as number) + 1)
+      : 1)
+    if (isFirst) return table.kept.length < KEEP_FIRST_READ.count && eviction.hasRoom(cost, KEEP_FIRST_READ.fraction)
     decoded.readAt = this.#node.time
     if (eviction.hasRoom(cost)) return true
     const { mainBytes, capacity } = eviction
     const room = (table.list[slot] as number) <= PROVEN
       ? capacity * (1 - HOT_SHARE)
       : Math.max(capacity - mainBytes, mainBytes * HOT_SHARE)
-    return eviction.isRecent(usedAt) && cost + (table.cost[slot] as number) <= room &&
+    return reads === HOT_READS && cost + (table.cost[slot] as number) <= room &&
       eviction.makeRoom(cost, 'any', slot)
   }
 }

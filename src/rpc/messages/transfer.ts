@@ -1,7 +1,6 @@
 // The requests that move values and ring positions between members.
 
-import { MAX_PACKED_BYTES } from '../../store/arena.js'
-import { MAX_NAME_BYTES } from '../../util/constants.js'
+import { MAX_NAME_BYTES, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldWriter } from '../wire/field-writer.js'
 import { readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'

@@ -6,9 +6,9 @@
 // Kind 0 = no value is ready. Then only nowhere u8 · 0 u16 follow: nowhere = 1 says that the answerer knows of no
 // earlier owner who may have it.
 
-import { MAX_PACKED_BYTES, copyWords } from '../../store/arena.js'
+import { copyWords } from '../../store/arena.js'
 import { SharedBytes } from '../../store/codec/built-in.js'
-import { FEW_TAGS, MAX_BATCH_KEYS, MAX_NAME_BYTES } from '../../util/constants.js'
+import { FEW_TAGS, MAX_BATCH_KEYS, MAX_NAME_BYTES, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from './field-reader.js'
 import { Flag, readTags, ttlCode, ttlOf } from './frames.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MAX_PACKED_BYTES } from '../../../../src/store/arena.js'
+import { MAX_PACKED_BYTES } from '../../../../src/util/constants.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
 import { FrameSink } from '../../../support/frame-sink.js'
