@@ -34,7 +34,7 @@ import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
 import { settingsOf } from './settings.js'
 import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
-import type { WideRemoval } from '../invalidation/removal-memory.js'
+import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
@@ -339,7 +339,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** The last `most` removals of a tag or of a whole group that this node has heard of, the latest first. */
   wideRemovals (most: number): WideRemoval[] {
-    return this.#cluster.core.coherence.removals.wide(most)
+    return this.#cluster.core.coherence.log.wide(most)
   }
 
   /** Runs listeners outside of any caller's async context. */

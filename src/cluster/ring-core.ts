@@ -110,15 +110,14 @@ export class RingCore {
       isLegacy: id => isLegacy(init.membership().all().find(record => record.id === id) ?? {}),
       observer: init.observer,
       answers: answerers,
-      onPeer: id => this.coherence.onPeer(id)
+      onPeer: id => this.coherence.catchUp.with(id)
     })
     this.coherence = new Coherence({
-      ring: view,
+      view,
       network: this.network,
       groups,
-      group: name => this.#group(name),
       onStandstill: elapsed => { this.#returned(elapsed) },
-      onlyAsks: id => (id === self ? init.self : view.get(id))?.weight === 0,
+      isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
       strangers: () => init.membership().strangers ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
@@ -278,7 +277,7 @@ export class RingCore {
 
   /** Others had taken this node for dead. */
   givenUp (): void {
-    this.coherence.onGivenUp()
+    this.coherence.resync.onDeclaredDead()
     this.#returned(TAKE_OVER_WINDOW)
   }
 

@@ -1,92 +1,153 @@
 // Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
-import { pause, rightAfter } from '../util/clock.js'
-import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
+import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../api/errors.js'
-import { LargePacketsLostError } from '../rpc/port.js'
 import { FIGURES } from '../rpc/messages/cluster.js'
 import { SET, STORE, removing } from '../rpc/messages/invalidation.js'
+import { LargePacketsLostError } from '../rpc/port.js'
 import { EVERY_GROUP, namesOf } from '../rpc/wire/removal.js'
-import { digestOf } from './announcer.js'
-import { groupByOwner } from './coordinator.js'
-import type { Clock } from '../util/clock.js'
-import type { Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
-import type { Announcer, AnnouncerInit } from './announcer.js'
-import type { Coordinator } from './coordinator.js'
-import type { Others } from '../rpc/port.js'
-import type { Message } from '../rpc/messages/message.js'
+import { abortReason, onAbortOf } from '../util/abort-signal.js'
+import { pause, rightAfter } from '../util/clock.js'
+import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
+import { PATIENTLY, removalOf } from './coordinator.js'
+import { digestOf } from './notifier.js'
 import type { Setting } from '../rpc/messages/invalidation.js'
-import type { Ring } from './ports.js'
-import type { Logger } from '@libp2p/interface'
+import type { Message } from '../rpc/messages/message.js'
+import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
+import type { Coordinator } from './coordinator.js'
+import type { Notifier } from './notifier.js'
+import type { Ports } from './ports.js'
+import type { ReadFence } from './read-fence.js'
+import type { RemovalLog } from './removal-log.js'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
 /** The longest chain of groups that load from each other which a removal covers at members of version 0.1. */
 const MAX_CHAIN = 3
 
-export interface RemoverInit extends Pick<AnnouncerInit, 'lacksLease'> {
-  ring: Ring
-  network: Pick<Others, 'peer'>
-  coordinator: Coordinator
-  announcer: Announcer
-  clock: Clock
-  random: () => number
-  /** Whether this node is running. */
-  isRunning: () => boolean
-  /** This node's own groups. */
-  groups: ReadonlyMap<string, unknown>
-  /** Whether a member of version 0.1, which ignores {@link EVERY_GROUP}, may hold values. */
-  hasOldMembers?: () => boolean
-  log: Logger
-}
+/** Whether nobody waits for a removal any more, so that it is not retried. */
+type IsAbandoned = () => boolean
 
-/**
- * The result of an attempt: the keys or members that are left to retry, and the error of each member that was not
- * reached.
- */
-interface Left { what: string[], unreached: Map<string, unknown> }
-type RemovalAttempt = (what: readonly string[]) => Promise<Left>
-/** Asks one member, for all or a part of the keys. */
-type AskMember = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
+/** Something to ask of the owners of some keys, or of all members, until it is done or the time is up. */
+interface Task {
+  readonly group: string
+  /** Asks one member, for all or a part of the keys. */
+  readonly ask: (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
+  readonly isAbandoned: IsAbandoned
+  readonly deadline: number
+  /** The last error of each member that was not reached in the end. */
+  readonly unreached: Map<string, unknown>
+}
 
 /** Removals of one tick that travel as one. */
 interface RemovalBatch extends PromiseWithResolvers<void> {
   /** The first of the removals. The others differ only in their keys. */
   readonly removal: Removal
   readonly names: Set<string>
-  /** For each caller, whether it has stopped waiting. */
-  readonly callers: Array<() => boolean>
+  readonly callers: IsAbandoned[]
 }
 
 export class Remover {
-  readonly #init: RemoverInit
+  readonly #ports: Ports
+  readonly #removals: RemovalLog
+  readonly #notifier: Notifier
+  readonly #coordinator: Coordinator
+  readonly #fence: ReadFence
+  /** For each caller that waits, the function that rejects its call. */
+  readonly #callers = new Set<(err: Error) => void>()
   /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
   #batches: Map<string, RemovalBatch> | undefined
 
-  constructor (init: RemoverInit) {
-    this.#init = init
+  constructor (ports: Ports, removals: RemovalLog, notifier: Notifier, coordinator: Coordinator, fence: ReadFence) {
+    this.#ports = ports
+    this.#removals = removals
+    this.#notifier = notifier
+    this.#coordinator = coordinator
+    this.#fence = fence
+  }
+
+  /** Rejects the calls in progress, because a node without members would take them for complete. */
+  stop (): void {
+    for (const fail of this.#callers) fail(new NotStartedError('the node was stopped while a removal was in progress'))
+  }
+
+  /**
+   * Resolves when no member holds what was removed, nor can answer with it.
+   * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
+   */
+  remove (removal: Removal, signal?: AbortSignal): Promise<void> {
+    return this.#call(removal, signal, isAbandoned => this.#batch(removal, isAbandoned))
+  }
+
+  /**
+   * Like {@link remove}, but stores a new value.
+   * @param wait - 'owner' = wait only for the owner, not for the other members
+   * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
+   */
+  set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
+    return this.#call(removalOf(replacement), signal, isAbandoned => this.#set(replacement, wait, isAbandoned))
+  }
+
+  /** Runs `work` for a caller, which stops waiting when its signal aborts or the node stops. */
+  #call (
+    removal: Removal, signal: AbortSignal | undefined, work: (isAbandoned: IsAbandoned) => Promise<void>
+  ): Promise<void> {
+    const { view, clock } = this.#ports
+    if (!view.isOpen) return Promise.reject(new NotStartedError('the node is not started, or was stopped'))
+    const wasInReach = this.#reachesOwner()
+    return new Promise((resolve, reject) => {
+      const fail = (err: Error): void => {
+        if (!this.#callers.delete(fail)) return
+        stopListening()
+        // even if the removal fails, this node drops its own copies
+        this.#coordinator.invalidate(removal)
+        reject(err)
+      }
+      const succeed = (): void => {
+        this.#callers.delete(fail)
+        stopListening()
+        if (wasInReach && this.#reachesOwner()) return resolve()
+        const cause = new Error('this process has weight 0, and so have all members that it reaches')
+        reject(new InvalidationIncompleteError({ group: removal.group, members: [], cause }))
+      }
+      const start = (): Promise<void> => work(() => !this.#callers.has(fail))
+      const stopListening = onAbortOf(signal, () => { fail(abortReason(signal)) })
+      this.#callers.add(fail)
+      // without the resync: 1. this process was frozen, and the others declared it dead; 2. it uses its old ring to
+      // remove keys that others own now
+      const done = this.#fence.isOpen(clock.now()) ? start() : this.#fence.resync().then(start)
+      done.then(succeed, fail)
+      if (signal?.aborted === true) fail(abortReason(signal))
+    })
+  }
+
+  /**
+   * False in a client-only member that reaches no member that keeps values. Its removals are not complete, since a
+   * store may be running behind a proxy or a firewall. They are still logged, and the store asks for them on contact.
+   */
+  #reachesOwner (): boolean {
+    const { view, network, isClientOnly } = this.#ports
+    return !isClientOnly(view.self) || view.others().some(id => !isClientOnly(id) && !network.peer(id).isGone)
   }
 
   /**
    * Starts the first removal of a tick at once, and merges the later ones. Only keys of the same owners are merged, so
    * an owner that does not answer neither delays nor fails the removal of other keys.
-   *
-   * @throws InvalidationIncompleteError naming the members that were not reached
    */
-  remove (removal: Removal, isStopped: () => boolean): Promise<void> {
+  #batch (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
     if (this.#batches === undefined) {
       this.#batches = new Map()
       rightAfter(() => { this.#flush() })
-      return this.#remove(removal, isStopped)
+      return this.#remove(removal, isAbandoned)
     }
     // a get that this process makes next finds nothing old in memory
-    this.#init.coordinator.drop(removal)
+    this.#coordinator.invalidate(removal)
     const owners = removal.kind === 'keys' && new Set(removal.keys.map(key => this.#ownerOf(key, removal.group)))
     const id = JSON.stringify({ ...removal, keys: owners && [...owners].sort() })
     const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
     this.#batches.set(id, batch)
     for (const name of namesOf(removal)) batch.names.add(name)
-    batch.callers.push(isStopped)
+    batch.callers.push(isAbandoned)
     return batch.promise
   }
 
@@ -95,193 +156,102 @@ export class Remover {
     this.#batches = undefined
     for (const { removal, names, callers, resolve } of batches) {
       const merged = removal.kind === 'keys' ? { ...removal, keys: [...names] } : removal
-      resolve(this.#remove(merged, () => callers.every(isStopped => isStopped())))
+      resolve(this.#remove(merged, () => callers.every(isAbandoned => isAbandoned())))
     }
   }
 
-  async #remove (removal: Removal, isStopped: () => boolean): Promise<void> {
-    await this.#removeOnce(removal, isStopped)
-    if (removal.group !== EVERY_GROUP || this.#init.hasOldMembers?.() !== true) return
-    // old members need a removal for each group, and only their figures tell the names of their groups
-    const { ring, network } = this.#init
-    const groups = new Set([EVERY_GROUP, ...this.#init.groups.keys()])
-    await this.#complete(removal, ring.others(), this.#atEach(removal, async id => {
-      const figures = await network.peer(id).call(FIGURES, { past: false, keys: [] })
-      for (const { name } of figures.groups) groups.add(name)
-    }), isStopped)
+  #remove (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
+    if (removal.kind !== 'keys') return this.#removeEverywhere(removal, isAbandoned)
+    // members remember tickets, not keys, so each request has a ticket of its own
+    const task = this.#task(removal.group, isAbandoned, (id, hop, keys) =>
+      this.#removeAt(id, hop, { ticket: this.#newTicket(), removal: { ...removal, keys } }))
+    return this.#atOwners(task, removal.keys).then(() => { this.#checkReached(task) })
+  }
+
+  /** Removes a tag or a whole group: every member does the owner's part. */
+  async #removeEverywhere (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
+    const { view, network, groups, hasOldMembers } = this.#ports
+    const removeFrom = (group: string): Promise<void> => {
+      const announced = { ticket: this.#newTicket(), removal: { ...removal, group } }
+      return this.#atMembers(this.#task(group, isAbandoned, id => this.#askToRemove(id, 'forwarded', announced)))
+    }
+    await removeFrom(removal.group)
+    if (removal.group !== EVERY_GROUP || !hasOldMembers()) return
+    // old members need a removal for each group, and only their figures have the names of their groups
+    const names = new Set([EVERY_GROUP, ...groups.keys()])
+    await this.#atMembers(this.#task(EVERY_GROUP, isAbandoned, async id => {
+      if (id === view.self) return
+      for (const { name } of (await network.peer(id).call(FIGURES, { past: false, keys: [] })).groups) names.add(name)
+    }))
     // 1. the tag is removed from pages; 2. a page is built from an old row; 3. the tag is removed from rows
-    for (let round = 0; round < MAX_CHAIN; round++) {
-      await Promise.all([...groups].map(group => this.#removeOnce({ ...removal, group }, isStopped)))
-    }
+    for (let round = 0; round < MAX_CHAIN; round++) await Promise.all([...names].map(removeFrom))
   }
 
-  #removeOnce (removal: Removal, isStopped: () => boolean): Promise<void> {
-    const { ring } = this.#init
-    if (removal.kind === 'keys') {
-      return this.#complete(removal, removal.keys, keys => this.#removeKeys({ ...removal, keys }), isStopped)
-    }
-    const ticket = this.#newTicket()
-    const attempt = this.#atEach(removal, id => this.#askToRemove(id, ticket, removal, 'forwarded'))
-    return this.#complete(removal, [ring.self, ...ring.others()], attempt, isStopped)
-  }
-
-  /** Like {@link #persist}. @throws InvalidationIncompleteError naming the members that were not reached */
-  async #complete (
-    { group }: Removal, what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean
-  ): Promise<void> {
-    const unreached = await this.#persist(what, attempt, isStopped)
-    const members = [...unreached.keys()].map(id => this.#init.network.peer(id).peerId)
-    if (unreached.size > 0) throw new InvalidationIncompleteError({ group, members, cause: [...unreached.values()][0] })
-  }
-
-  /** @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first */
-  async set (replacement: Replacement, wait: 'all' | 'owner', isStopped: () => boolean): Promise<void> {
+  async #set (replacement: Replacement, wait: 'all' | 'owner', isAbandoned: IsAbandoned): Promise<void> {
     // a removal that was called earlier must not remove the new value
     this.#flush()
+    const { view, network } = this.#ports
     const { group, key } = replacement
     const ticket = this.#newTicket()
-    const removal: Removal = { kind: 'keys', group, keys: [key] }
-    const unreached = await this.#persist(
-      [key],
-      async () =>
-        this.#attempt([key], group, this.#ownerOf(key, group), async (owner, hop) => {
-          const { ring, coordinator } = this.#init
-          const [isHere, question] = [owner === ring.self, { ticket, replacement, hop }]
-          if (wait === 'owner') {
-            return isHere ? coordinator.store(ticket, replacement, hop) : this.#send(STORE, owner, question)
-          }
-          const digest = await (isHere ? coordinator.set(ticket, replacement, hop) : this.#send(SET, owner, question))
-          return this.#tellTheRest(owner, digest, ticket, removal)
-        }),
-      isStopped
-    )
-    const [first] = unreached
-    if (first?.[1] instanceof LargePacketsLostError) await this.#remove(removal, isStopped)
-    if (first !== undefined) {
-      throw new OwnerUnreachableError({
-        group,
-        key,
-        peerId: this.#init.network.peer(first[0]).peerId,
-        cause: first[1]
-      })
-    }
-    if (wait === 'owner') void this.#finish(ticket, removal)
-  }
-
-  /**
-   * Follows up on a set that waited only for the owner: waits until the owner has told the others, or tells them if the
-   * owner cannot. Never rejects.
-   */
-  async #finish (ticket: Ticket, removal: Removal & { kind: 'keys' }): Promise<void> {
-    const { ring, coordinator, isRunning, log } = this.#init
-    try {
-      // forgets in this tick, so that this process does not answer its callers with the value that they have replaced
-      const here = coordinator.knows(ticket) ? undefined : coordinator.forget(ring.self, ticket, removal)
-      const unreached = await this.#persist(
-        removal.keys,
-        keys => this.#removeAtOwner(ticket, { ...removal, keys }),
-        () => !isRunning()
-      )
-      await here
-      for (const [id, err] of unreached) log('%s did not say whether all know of a new value - %e', id, err)
-    } catch (err) {
-      log('not all may know of a new value - %e', err)
-    }
-  }
-
-  /**
-   * Sends each owner its keys, in batches. The caller retries the keys that are left, with the ring as it is by then.
-   */
-  #removeKeys (whole: Removal & { kind: 'keys' }): Promise<Left> {
-    const { group } = whole
-    const batches = [...groupByOwner(whole.keys, key => this.#ownerOf(key, group))].flatMap(([owner, owned]) =>
-      chunks(owned).map(chunk => ({ owner, chunk }))
-    )
-    return merge(
-      batches.map(({ owner, chunk }) => this.#removeAtOwner(this.#newTicket(), { ...whole, keys: chunk }, owner))
-    )
-  }
-
-  #removeAtOwner (
-    ticket: Ticket,
-    removal: Removal & { kind: 'keys' },
-    owner = this.#ownerOf(removal.keys[0] as string, removal.group)
-  ): Promise<Left> {
-    return this.#attempt(removal.keys, removal.group, owner, async (id, hop, keys) => {
-      const part = { ...removal, keys }
-      // members remember tickets, not keys
-      const ofPart = keys.length === removal.keys.length ? ticket : this.#newTicket()
-      await this.#tellTheRest(id, await this.#askToRemove(id, ofPart, part, hop), ofPart, part)
+    const announced = { ticket, removal: removalOf(replacement) }
+    const task = this.#task(group, isAbandoned, async (id, hop) => {
+      const setting = { ticket, replacement, hop }
+      if (wait === 'owner') return id === view.self ? this.#coordinator.store(setting) : this.#send(STORE, id, setting)
+      const digest = id === view.self ? this.#coordinator.set(setting) : this.#send(SET, id, setting)
+      await this.#notifyRest(id, digest, announced)
     })
-  }
-
-  /** Returns an attempt to run `work` for members. It skips those without keys: they have left, or have no lease. */
-  #atEach ({ group }: Removal, work: AskMember): RemovalAttempt {
-    const { ring, lacksLease } = this.#init
-    const hasKeys = (id: string): boolean => id === ring.self || (ring.has(id) && lacksLease?.(id) !== true)
-    return ids => merge(ids.filter(hasKeys).map(id => this.#attempt([id], group, id, work, 'needs no successor')))
-  }
-
-  /** Runs `work` at the owner. An owner that is gone, or lacks the group, holds nothing, so its successor does it. */
-  async #attempt (
-    what: readonly string[], group: string, owner: string, work: AskMember, successor?: 'needs no successor'
-  ): Promise<Left> {
-    const { ring, network, log } = this.#init
-    try {
-      await work(owner, 'owner', what)
-      return nothingLeft
-    } catch (err) {
-      log('%s could not be asked to remove - %e', owner, err)
-      if (!network.peer(owner).isGone && !(err instanceof GroupNotFoundError)) {
-        return { what: [...what], unreached: new Map([[owner, err]]) }
-      }
+    await this.#atOwners(task, [key])
+    const [unreached] = task.unreached
+    if (unreached !== undefined) {
+      const [id, cause] = unreached
+      if (cause instanceof LargePacketsLostError) await this.#remove(announced.removal, isAbandoned)
+      throw new OwnerUnreachableError({ group, key, peerId: network.peer(id).peerId, cause })
     }
-    if (successor === 'needs no successor') return nothingLeft
-    // an owner that has left the ring by now has no successor there: its keys have new owners
-    const isReplaced = (key: string): boolean => this.#ownerOf(key, group) !== owner
-    const next = [
-      ['owner', groupByOwner(what.filter(isReplaced), key => this.#ownerOf(key, group))],
-      [
-        'forwarded',
-        groupByOwner(
-          what.filter(key => !isReplaced(key)),
-          key => ring.ringOf(group).successor(key) ?? ring.self
-        )
-      ]
-    ] as const
-    return merge(next.flatMap(([hop, owners]) => [...owners].map(async ([id, keys]) => {
-      try {
-        await work(id, hop, keys).catch(async (err: unknown) => {
-          if (!(err instanceof GroupNotFoundError)) throw err
-          // the successor lacks the group too, as during a deploy that introduces it; this node has the group
-          await work(ring.self, 'forwarded', keys)
-        })
-        return nothingLeft
-      } catch (err) {
-        return { what: keys, unreached: new Map([[id, err]]) }
-      }
-    })))
+    if (wait === 'owner') void this.#followUp(announced, key)
   }
 
-  #askToRemove (id: string, ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
-    const { ring, network, coordinator } = this.#init
-    return id === ring.self
-      ? coordinator.remove(ticket, removal, hop)
-      : network.peer(id).call(removing(removal), { ticket, removal, hop }, { timeout: INVALIDATION_TIMEOUT })
+  /**
+   * Follows up on a set that waited only for the owner: waits until the owner has notified the others, or notifies them
+   * if the owner cannot. Never rejects.
+   */
+  async #followUp (announced: Announced, key: string): Promise<void> {
+    const { view, log } = this.#ports
+    // in this tick, so that this process does not answer its callers with the value that they have replaced
+    void this.#applyHere(announced)
+    const task = this.#task(
+      announced.removal.group,
+      () => !view.isOpen,
+      (id, hop) => this.#removeAt(id, hop, announced)
+    )
+    await this.#atOwners(task, [key])
+    for (const [id, err] of task.unreached) log('%s did not say whether all know of a new value - %e', id, err)
+  }
+
+  // ---- one request ----
+
+  #removeAt (owner: string, hop: Hop, announced: Announced): Promise<void> {
+    return this.#notifyRest(owner, this.#askToRemove(owner, hop, announced), announced)
+  }
+
+  #askToRemove (id: string, hop: Hop, { ticket, removal }: Announced): Promise<number> {
+    const { view, network } = this.#ports
+    return id === view.self
+      ? this.#coordinator.remove(ticket, removal, hop)
+      : network.peer(id).call(removing(removal), { ticket, removal, hop }, PATIENTLY)
   }
 
   /**
    * Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach,
    * which forwards it to the owner like any misdirected set.
    */
-  async #send<A> (message: Message<Setting, A>, id: string, question: Setting): Promise<A> {
-    const { ring, network } = this.#init
-    const sendTo = (member: string, hop: Hop): Promise<A> =>
-      network.peer(member).call(message, { ...question, hop }, { timeout: INVALIDATION_TIMEOUT })
+  async #send<A> (message: Message<Setting, A>, id: string, setting: Setting): Promise<A> {
+    const { view, network } = this.#ports
     let failure: unknown
-    for (const member of [id, ...ring.others().filter(other => other !== id)]) {
+    for (const member of new Set([id, ...view.others()])) {
       try {
-        return await sendTo(member, member === id ? question.hop : 'owner')
+        return await network
+          .peer(member)
+          .call(message, member === id ? setting : { ...setting, hop: 'owner' }, PATIENTLY)
       } catch (err) {
         failure ??= err
         if (!(err instanceof LargePacketsLostError)) break
@@ -291,70 +261,137 @@ export class Remover {
   }
 
   /**
-   * Tells all members from here if the digests differ: the owner does not know some of this node's members, or could
-   * not reach them.
+   * Waits for the owner, and then notifies all members from here if the digests differ: the owner does not know some of
+   * this node's members, or could not reach them.
    *
-   * @param digest - the digest of the members that have confirmed to the owner
+   * @param answer - the digest of the members that have acknowledged to the owner
    */
-  async #tellTheRest (owner: string, digest: number, ticket: Ticket, removal: Removal): Promise<void> {
-    const { ring, announcer, coordinator } = this.#init
-    // as the owner, this node has told everybody, unless the digest is 0: 1. the owner tells this node; 2. it dies
-    // before it has told another member; 3. this node owns the key, and has told nobody
-    if (owner === ring.self && digest !== 0) return
-    const members = ring.others()
-    // the owner does not tell this node if this node is not on its ring
-    if (!coordinator.knows(ticket)) await coordinator.forget(ring.self, ticket, removal)
-    if (digest !== digestOf([ring.self, ...members])) await announcer.tell(members, ticket, removal)
+  async #notifyRest (owner: string, answer: Promise<number>, announced: Announced): Promise<void> {
+    const { view } = this.#ports
+    const digest = await answer
+    // as the owner, this node has notified everybody, unless the digest is 0: 1. the owner notifies this node; 2. it
+    // dies before it has notified another member; 3. this node owns the key, and has notified nobody
+    if (owner === view.self && digest !== 0) return
+    const members = view.others()
+    const applying = this.#applyHere(announced)
+    if (applying !== undefined) await applying
+    if (digest !== digestOf([view.self, ...members])) await this.#notifier.notify(members, announced)
   }
 
-  /** Repeats `attempt` for up to INVALIDATION_TIMEOUT. @returns the members that the last attempt did not reach */
-  async #persist (
-    what: readonly string[], attempt: RemovalAttempt, isStopped: () => boolean
-  ): Promise<Map<string, unknown>> {
-    const { clock } = this.#init
-    const deadline = clock.now() + INVALIDATION_TIMEOUT
-    for (let left = await attempt(what); ; left = await attempt(left.what)) {
-      if (
-        left.what.length === 0 ||
-        clock.now() >= deadline ||
-        isStopped() ||
-        [...left.unreached.values()].some(err => err instanceof LargePacketsLostError)
-      ) { return left.unreached }
-      await pause(clock, RETRY_PAUSE)
+  /** Does this node's part if the owner has not notified it, as when this node is not on the owner's ring. */
+  #applyHere (announced: Announced): Promise<void> | undefined {
+    if (this.#removals.has(announced.ticket)) return undefined
+    return this.#coordinator.onNotified(this.#ports.view.self, announced)
+  }
+
+  // ---- whom to ask, and retries ----
+
+  #task (group: string, isAbandoned: IsAbandoned, ask: Task['ask']): Task {
+    return { group, ask, isAbandoned, deadline: this.#ports.clock.now() + INVALIDATION_TIMEOUT, unreached: new Map() }
+  }
+
+  /** Asks the present owner of each key. Never rejects. */
+  #atOwners (task: Task, keys: readonly string[]): Promise<unknown> {
+    const batches = batchesOf(keys, key => this.#ownerOf(key, task.group))
+    return Promise.all(batches.map(batch =>
+      task.ask(batch.id, 'owner', batch.keys).catch((err: unknown) => this.#failOver(task, batch, err))))
+  }
+
+  /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
+  async #failOver (task: Task, failed: KeyBatch, err: unknown): Promise<void> {
+    const { view } = this.#ports
+    const retry = async ({ id, keys }: KeyBatch, err: unknown): Promise<void> => {
+      if (await this.#mayRetry(task, id, err)) await this.#atOwners(task, keys)
     }
+    if (!this.#holdsNothing(failed.id, err)) return retry(failed, err)
+    const askNext = (hop: Hop, batch: KeyBatch): Promise<unknown> => task.ask(batch.id, hop, batch.keys)
+      .catch((err: unknown) => {
+        if (!(err instanceof GroupNotFoundError)) throw err
+        // the successor lacks the group too, as during a deploy that introduces it; this node has the group
+        return task.ask(view.self, 'forwarded', batch.keys)
+      })
+      .catch((err: unknown) => retry(batch, err))
+    // an owner that has left the ring by now has no successor there: its keys have new owners
+    const ownerOf = (key: string): string => this.#ownerOf(key, task.group)
+    const successorOf = (key: string): string => view.ringOf(task.group).successor(key) ?? view.self
+    const moved = batchesOf(
+      failed.keys.filter(key => ownerOf(key) !== failed.id),
+      ownerOf
+    )
+    const unmoved = batchesOf(
+      failed.keys.filter(key => ownerOf(key) === failed.id),
+      successorOf
+    )
+    await Promise.all([
+      ...moved.map(batch => askNext('owner', batch)),
+      ...unmoved.map(batch => askNext('forwarded', batch))
+    ])
+  }
+
+  /**
+   * Asks this node and each member that may hold values: not those that have left meanwhile, or keep none.
+   * @throws InvalidationIncompleteError
+   */
+  async #atMembers (task: Task): Promise<void> {
+    const { view, lacksLease } = this.#ports
+    await Promise.all([view.self, ...view.others()].map(async id => {
+      while (id === view.self || (view.has(id) && !lacksLease(id))) {
+        try {
+          await task.ask(id, 'forwarded', [])
+          return
+        } catch (err) {
+          if (this.#holdsNothing(id, err) || !await this.#mayRetry(task, id, err)) return
+        }
+      }
+    }))
+    this.#checkReached(task)
+  }
+
+  #holdsNothing (id: string, err: unknown): boolean {
+    this.#ports.log('%s could not be asked to remove - %e', id, err)
+    return this.#ports.network.peer(id).isGone || err instanceof GroupNotFoundError
+  }
+
+  /** Pauses after a failed attempt, or notes the member as unreached. */
+  async #mayRetry (task: Task, id: string, err: unknown): Promise<boolean> {
+    const { clock } = this.#ports
+    const mayRetry = clock.now() < task.deadline && !task.isAbandoned() && !(err instanceof LargePacketsLostError)
+    if (mayRetry) await pause(clock, RETRY_PAUSE)
+    else task.unreached.set(id, err)
+    return mayRetry
+  }
+
+  #checkReached ({ group, unreached }: Task): void {
+    if (unreached.size === 0) return
+    const members = Array.from(unreached.keys(), id => this.#ports.network.peer(id).peerId)
+    throw new InvalidationIncompleteError({ group, members, cause: [...unreached.values()][0] })
   }
 
   #ownerOf (key: string, group: string): string {
-    return this.#init.ring.ringOf(group).owner(key) ?? this.#init.ring.self
+    return this.#ports.view.ringOf(group).owner(key) ?? this.#ports.view.self
   }
 
   #newTicket (): Ticket {
-    return Math.floor(this.#init.random() * 2 ** 53)
+    return Math.floor(this.#ports.random() * 2 ** 53)
   }
 }
 
-const nothingLeft: Left = { what: [], unreached: new Map() }
+/** The keys of one request to a member, and the sum of their lengths. */
+interface KeyBatch { readonly id: string, readonly keys: string[], units: number }
 
-async function merge (attempts: ReadonlyArray<Promise<Left>>): Promise<Left> {
-  const parts = await Promise.all(attempts)
-  return {
-    what: parts.flatMap(({ what }) => what),
-    unreached: new Map(parts.flatMap(({ unreached }) => [...unreached]))
-  }
-}
-
-function chunks (keys: readonly string[]): string[][] {
-  const found: string[][] = []
-  let units = Infinity
+/** Sorts keys by member, into batches that each fit into a frame. */
+function batchesOf (keys: readonly string[], memberOf: (key: string) => string): KeyBatch[] {
+  const batches: KeyBatch[] = []
+  const open = new Map<string, KeyBatch>()
   for (const key of keys) {
-    const last = found.at(-1)
-    if (last === undefined || last.length >= MAX_BATCH_KEYS || units + key.length > MAX_BATCH_UNITS) {
-      found.push([key])
-      units = key.length
-    } else {
-      last.push(key)
-      units += key.length
+    const id = memberOf(key)
+    let batch = open.get(id)
+    if (batch === undefined || batch.keys.length >= MAX_BATCH_KEYS || batch.units + key.length > MAX_BATCH_UNITS) {
+      batches.push(batch = { id, keys: [], units: 0 })
+      open.set(id, batch)
     }
+    batch.keys.push(key)
+    batch.units += key.length
   }
-  return found
+  return batches
 }

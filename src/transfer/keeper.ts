@@ -127,7 +127,7 @@ export class Keeper {
     this.#keepUp(known.bond.under)
     if (
       now >= known.hearAgainAt &&
-      heard.some(ticket => !coherence.coordinator.knows(ticket) && !known.heard.has(ticket))
+      heard.some(ticket => !coherence.log.has(ticket) && !known.heard.has(ticket))
     ) { return this.#hear(from, known, heard) }
     if (values.length === 0) return { bond: number, isKept: true, hasOthers: true, refused: [] }
     const server = groups.get(group)
@@ -138,10 +138,10 @@ export class Keeper {
       told.has(ticket) || known.heard.has(ticket) || known.asked?.has(ticket) === true
     const isCurrent = ({ key, tags }: SentValue): boolean =>
       isOwner
-        ? coherence.isToldAll && takeOverCheck.hasOutlived(isHeard, group, key, tags)
+        ? coherence.catchUp.isComplete && takeOverCheck.hasOutlived(isHeard, group, key, tags)
         : takeOverCheck.isUpToDate(isHeard, group, key, tags)
     const current =
-      !isOwner && takeOverCheck.areAllUpToDate(group)
+      !isOwner && takeOverCheck.areAllUpToDate()
         ? new Array<boolean>(values.length).fill(true)
         : values.map(isCurrent)
     const mayAsk = !isOwner && current.includes(false) && now >= (known.asked?.askedAt ?? -Infinity) + MISSED_MARGIN
@@ -173,7 +173,7 @@ export class Keeper {
    * heard of.
    */
   async #adopt (from: string, server: CacheGroup<unknown>, keys: readonly string[], answer: Copied): Promise<Copied> {
-    await this.#init.coherence.toldAll()
+    await this.#init.coherence.catchUp.complete()
     const has = await server.adopt(keys, from)
     return { ...answer, refused: answer.refused.filter((_position, i) => has[i] !== true) }
   }
@@ -185,7 +185,7 @@ export class Keeper {
   async #hear (from: string, known: KnownBond, heard: readonly Ticket[]): Promise<Copied> {
     // each frame may name further removals, all from before this node's time
     known.hearAgainAt = this.#init.clock.now() + HEAR_PAUSE
-    await this.#init.coherence.hearFrom(from, MISSED_MARGIN)
+    await this.#init.coherence.catchUp.pull(from, MISSED_MARGIN)
     // a removal that this node still does not know happened before it took part
     return { bond: nextNumber(known, heard), isKept: false, hasOthers: true, refused: [] }
   }
@@ -211,7 +211,7 @@ export class Keeper {
     const before = this.#bonds.get(from)
     const isTold =
       before !== undefined &&
-      (before.bond.under === lease || (await coherence.hearFrom(from, this.#silence(before.bond))) === true)
+      (before.bond.under === lease || (await coherence.catchUp.pull(from, this.#silence(before.bond))) === true)
     if (!lease.isRunning(clock.now())) return nothing
     // another call may have begun a new bond meanwhile
     const present = this.#bonds.get(from)
@@ -315,7 +315,7 @@ export class Keeper {
   }
 
   /**
-   * As {@link Coherence.hearFrom}. After the loss of a machine the remaining members are busy, so this waits for a
+   * As {@link Coherence.catchUp.pull}. After the loss of a machine the remaining members are busy, so this waits for a
    * member as long as it shows signs of life.
    */
   async #hearWhileInTouch (id: string, elapsed: number): Promise<boolean | undefined> {
@@ -327,7 +327,7 @@ export class Keeper {
     for (;;) {
       const left = Math.max(atLeastUntil, (peer.lastContact ?? -Infinity) + BUSY_FOR) - clock.now()
       if (left <= 0) return undefined
-      telling ??= coherence.hearFrom(id, elapsed, CATCH_UP_TIMEOUT).then(isTold => ({ isTold }))
+      telling ??= coherence.catchUp.pull(id, elapsed, CATCH_UP_TIMEOUT).then(isTold => ({ isTold }))
       const told = await within(clock, left, telling, () => undefined)
       if (told !== undefined) return told.isTold
     }

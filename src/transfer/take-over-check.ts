@@ -12,7 +12,7 @@ import { CATCH_UP } from '../rpc/messages/invalidation.js'
 import type { Clock } from '../util/clock.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Others } from '../rpc/port.js'
-import type { RecentRemovals } from '../invalidation/removal-memory.js'
+import type { RemovalLog } from '../invalidation/removal-log.js'
 import type { Logger } from '@libp2p/interface'
 
 /**
@@ -23,7 +23,7 @@ export type MayTake = (tags: readonly string[]) => boolean
 
 export interface TakeOverCheckInit {
   network: Pick<Others, 'peer'>
-  recent: RecentRemovals
+  recent: RemovalLog
   clock: Clock
   log: Logger
 }
@@ -54,10 +54,6 @@ export class Heard {
   constructor (askedAt: number, tickets: readonly Ticket[]) {
     this.askedAt = askedAt
     this.#tickets = Float64Array.from(tickets).sort()
-  }
-
-  hasAll (tickets: readonly Ticket[] | undefined): boolean {
-    return tickets?.every(ticket => this.has(ticket)) === true
   }
 
   has (ticket: Ticket): boolean {
@@ -101,14 +97,13 @@ export class TakeOverCheck {
     // 1. this member confirms a removal; 2. the key is its own from now on; 3. the former owner, which has not heard
     //    yet, is asked for the value
     const since = movedAt - MISSED_MARGIN
-    const mayTake = (heard: Heard): MayTake => tags => heard.hasAll(recent.tickets(group, key, tags, since))
-    const removed = recent.tickets(group, key, known, since)
-    if (removed === undefined) return undefined
+    const mayTake = (heard: Heard): MayTake => tags => recent.isCurrent(group, key, tags, since, heard)
+    if (!recent.isCompleteSince(since)) return undefined
     const heard = this.#heard.get(id) ?? NOTHING
-    if (heard.hasAll(removed)) return mayTake(heard)
+    if (mayTake(heard)(known)) return mayTake(heard)
     // the member had not heard of these removals when last asked; do not ask it again for each key
-    if (recent.lastOf(group, key, known) < heard.askedAt) return undefined
-    return this.#whenAsked(id, since, timeout, heard => heard.hasAll(recent.tickets(group, key, known, since))).then(
+    if (recent.concerning(group, key, known, heard.askedAt, 1).length === 0) return undefined
+    return this.#whenAsked(id, since, timeout, heard => mayTake(heard)(known)).then(
       heard => heard && mayTake(heard)
     )
   }
@@ -122,7 +117,7 @@ export class TakeOverCheck {
 
   /** Returns the newest removals that one of this node's own values has outlived. */
   outlived (group: string, key: string, tags: readonly string[]): readonly Ticket[] {
-    return this.#init.recent.newest(group, key, tags, -Infinity, TOLD_WITH_COPY)
+    return this.#init.recent.concerning(group, key, tags, this.#lately - REMOVALS_KEPT_FOR, TOLD_WITH_COPY)
   }
 
   /**
@@ -133,8 +128,8 @@ export class TakeOverCheck {
    */
   heardLately (told: number): { tickets: readonly Ticket[], count: number } | undefined {
     // looks back twice as far as the recipient, which may have heard of a removal MISSED_MARGIN later than this node
-    const { tickets, count } = this.#init.recent.noted(told, this.#lately - MISSED_MARGIN, TOLD_WITH_ALL + 1)
-    return tickets.length > TOLD_WITH_ALL ? undefined : { tickets, count }
+    const tickets = this.#init.recent.ticketsSince(this.#lately - MISSED_MARGIN, told)
+    return tickets.length > TOLD_WITH_ALL ? undefined : { tickets, count: this.#init.recent.position }
   }
 
   /**
@@ -146,15 +141,15 @@ export class TakeOverCheck {
   isUpToDate (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     // 1. this node hears of a removal; 2. it drops everything, and what it knew with it; 3. the owner, which has not
     //    heard yet, sends the value
-    return this.#init.recent.knowsSince(this.#lately) && this.#heardLately(group, key, tags).every(isHeard)
+    return this.#init.recent.isCompleteSince(this.#lately) && this.#heardLately(group, key, tags).every(isHeard)
   }
 
   /**
    * Whether {@link isUpToDate} holds for every value of a group. That spares an heir six hashes for each value that it
    * takes in.
    */
-  areAllUpToDate (group: string): boolean {
-    return this.#init.recent.isUntouched(group, this.#lately)
+  areAllUpToDate (): boolean {
+    return this.#init.recent.isCompleteSince(this.#lately) && this.#init.recent.ticketsSince(this.#lately).length === 0
   }
 
   /**
@@ -164,8 +159,8 @@ export class TakeOverCheck {
   hasOutlived (isHeard: (ticket: Ticket) => boolean, group: string, key: string, tags: readonly string[]): boolean {
     const { recent, clock } = this.#init
     return (
-      recent.knowsSince(clock.now() - TAKE_OVER_WINDOW) &&
-      recent.newest(group, key, tags, -Infinity, Infinity).every(isHeard)
+      recent.isCompleteSince(clock.now() - TAKE_OVER_WINDOW) &&
+      recent.concerning(group, key, tags, clock.now() - REMOVALS_KEPT_FOR).every(isHeard)
     )
   }
 
@@ -173,8 +168,8 @@ export class TakeOverCheck {
    * Whether this node can name each removal of a value since a time. 1. It removes a value that lies in a folder; 2.
    * other keys are set so often that it forgets that removal; 3. the value is read at last.
    */
-  remembersAll (group: string, key: string, tags: readonly string[], since: number): boolean {
-    return this.#init.recent.tickets(group, key, tags, since) !== undefined
+  remembersAll (since: number): boolean {
+    return this.#init.recent.isCompleteSince(since)
   }
 
   /**
@@ -190,7 +185,7 @@ export class TakeOverCheck {
   }
 
   #heardLately (group: string, key: string, tags: readonly string[]): readonly Ticket[] {
-    return this.#init.recent.newest(group, key, tags, this.#lately, Infinity)
+    return this.#init.recent.concerning(group, key, tags, this.#lately, Infinity)
   }
 
   /**

@@ -103,7 +103,7 @@ export const MAX_STANDSTILL = 2_000
 export const INVALIDATION_TIMEOUT = 30_000
 /**
  * A member that reports missed removals looks this much further back than it was asked to; see
- * invalidation/removal-memory.ts.
+ * invalidation/removal-log.ts.
  */
 export const MISSED_MARGIN = 2 * LEASE
 /** How long two members avoid large messages after they have replaced a silent connection; see rpc/passage.ts. */
@@ -127,11 +127,11 @@ export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
  */
 export const REMOVALS_KEPT_FOR = 10 * 60_000
 /**
- * Keys, tags and groups whose last removal time a member remembers, at 32 bytes each. In a hand-over, a value older
- * than that memory counts as removed.
+ * Rows in the log's index of keys, tags and groups, at 40 bytes each. A removal takes one for each name, or two at a
+ * member that waits for others. In a hand-over, a value older than that index counts as removed.
  */
-export const MAX_RECENT_REMOVALS = 65_536
-/** Removals that a member remembers having worked on, so that it does not do so again. */
+export const MAX_RECENT_REMOVALS = 131_072
+/** Removals that a member remembers having worked on, so that it does not do so again. 48 bytes each. */
 export const MAX_TICKETS = 262_144
 /** Keys in one frame: of a GET, or of a removal. */
 export const MAX_BATCH_KEYS = 4_096

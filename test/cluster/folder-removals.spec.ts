@@ -4,6 +4,8 @@ import { expect } from 'chai'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { CatchUp } from '../../src/invalidation/catch-up.js'
+import { RemovalLog } from '../../src/invalidation/removal-log.js'
 import { Coherence } from '../../src/invalidation/coherence.js'
 import { MAX_RECENT_REMOVALS } from '../../src/util/constants.js'
 import { bootstrap } from '../../src/index.js'
@@ -87,10 +89,10 @@ describe('a value in a folder does not come back', () => {
     expect(failure.name).to.equal('InvalidationIncompleteError')
     restore = all(
       // as if the removal were so long ago that members that meet do not tell each other of it
-      patch(Coherence, 'serveCatchUp', () => () => []),
-      patch(Coherence, 'hearFrom', hearFrom => async function (this: Coherence, ...args) {
+      patch(RemovalLog, 'missedIn', () => () => []),
+      patch(CatchUp, 'pull', pull => async function (this: CatchUp, ...args) {
         await asker.stop()
-        return hearFrom.apply(this, args)
+        return pull.apply(this, args)
       })
     )
     const next = await startNode({ folder, discovery: [bootstrap([addressOf(asker)])] })

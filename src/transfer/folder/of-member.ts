@@ -28,7 +28,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
     // a member that has ended meanwhile has reported nothing: the next check reads what it left in the folder
-    hear: async (id, elapsed) => await coherence.hearFrom(id, elapsed) === true && !network.peer(id).isGone,
+    hear: async (id, elapsed) => await coherence.catchUp.pull(id, elapsed) === true && !network.peer(id).isGone,
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
@@ -36,7 +36,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     take: (group, format, values, { heard, since }) => {
       const { takeOverCheck } = coherence
       const isCurrent = ({ key, tags }: SentValue): boolean =>
-        takeOverCheck.remembersAll(group, key, tags, since) &&
+        takeOverCheck.remembersAll(since) &&
         takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
       const server = groups.get(group)
       const taken = values.filter(isCurrent).map(value => server?.takeOver(value, format))

@@ -3,7 +3,7 @@ import { Lease } from '../../../src/store/lease.js'
 import { Keeper } from '../../../src/transfer/keeper.js'
 import { Replicator } from '../../../src/transfer/replicator.js'
 import { BUSY_FOR, COPY_DELAY, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../../../src/util/constants.js'
-import { RecentRemovals } from '../../../src/invalidation/removal-memory.js'
+import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { TakeOverCheck } from '../../../src/transfer/take-over-check.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
@@ -27,7 +27,7 @@ class Successor {
   readonly network = new FakeNetwork('b', 'me')
   /** Keys whose copies it keeps, in their order. */
   readonly kept: string[] = []
-  readonly #recent = new RecentRemovals()
+  readonly #recent = new RemovalLog(this.clock)
   readonly #known = new Set<Ticket>()
   readonly #keeper: Keeper
   /** As b knows it. */
@@ -59,13 +59,14 @@ class Successor {
       fence: { isOpen: () => true, suspendFor: (work: () => Promise<void>) => work() },
       takeOverCheck: new TakeOverCheck({ network, recent: this.#recent, clock, log: fakeLog() }),
       catchUp: { onTakeOver: () => {}, get drops () { return drops() } },
-      coordinator: { knows: (ticket: Ticket) => this.#known.has(ticket) },
-      hearFrom: async (id: string, elapsed: number) => {
+      log: { has: (ticket: Ticket) => this.#known.has(ticket) },
+      pull: async (id: string, elapsed: number) => {
         this.asked.push([id, elapsed])
         await this.busy
         return this.doTell
       }
     }
+    Object.assign(coherence.catchUp, { pull: coherence.pull })
     const group = {
       memory: { secondItems: 1 },
       doubtSince: Infinity,
@@ -107,7 +108,7 @@ class Successor {
   hear (...removals: Announced[]): void {
     for (const { ticket, removal } of removals) {
       this.#known.add(ticket)
-      this.#recent.note(removal, ticket, this.clock.now())
+      this.#recent.add({ ticket, removal })
     }
   }
 

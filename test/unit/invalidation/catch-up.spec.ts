@@ -1,21 +1,21 @@
 import { expect } from 'chai'
 import { CatchUp } from '../../../src/invalidation/catch-up.js'
-import { RecentRemovals } from '../../../src/invalidation/removal-memory.js'
 import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
+import { settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
-import { announced, FakeGroup, FakeNetwork, keys, textOf } from './fake-network.js'
+import { announced, FakeGroup, keys, textOf } from './fake-network.js'
+import { fixture } from './fixture.js'
+import type { Fixture } from './fixture.js'
 import type { Announced } from '../../../src/rpc/wire/removal.js'
 
-function start (): { clock: FakeClock, network: FakeNetwork, groups: { g: FakeGroup, other: FakeGroup }, learnt: string[], recent: RecentRemovals, catchUp: CatchUp } {
-  const clock = new FakeClock()
-  const network = new FakeNetwork('me', 'b')
-  const groups = { g: new FakeGroup(), other: new FakeGroup() }
+function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & { groups: { g: FakeGroup, other: FakeGroup }, learnt: string[] } {
+  const { clock, network, group, groups, ports, log } = fixture(['me', 'b'])
+  const other = new FakeGroup()
+  groups.set('other', other)
+  network.named = ['c']
   const learnt: string[] = []
-  const recent = new RecentRemovals()
-  const learn = (missed: readonly Announced[]): void => { learnt.push(...missed.map(({ removal }) => textOf(removal))) }
-  return { clock, network, groups, learnt, recent, catchUp: new CatchUp({ named: () => ['b', 'c'], network, groups: new Map(Object.entries(groups)), recent, learn, clock, log: fakeLog() }) }
+  const apply = (missed: readonly Announced[]): void => { learnt.push(...missed.map(({ removal }) => textOf(removal))) }
+  return { clock, network, groups: { g: group, other }, learnt, catchUp: new CatchUp(ports, log, { apply }) }
 }
 
 describe('catching up with a member', () => {

@@ -1,14 +1,14 @@
 // What a process asks of the others that was frozen, and perhaps given up by them meanwhile.
 
 import { expect } from 'chai'
-import { Coherence } from '../../../src/invalidation/coherence.js'
+import type { Coherence } from '../../../src/invalidation/coherence.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/constants.js'
 import { heldMemory } from '../../fuzz/memory.js'
 import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { seeded } from '../../support/seeds.js'
 import { rejection } from '../../support/thrown.js'
-import { announced, FakeGroup, FakeNetwork, keys } from './fake-network.js'
+import { announced, keys } from './fake-network.js'
+import { fixture } from './fixture.js'
+import type { FakeNetwork } from './fake-network.js'
 import type { Announced, Replacement } from '../../../src/rpc/wire/removal.js'
 
 const FROZEN = 10_000
@@ -16,10 +16,7 @@ const FROZEN = 10_000
 describe('a process that wants to take values up', () => {
   /** b refuses at once to say what was missed, until `from`. */
   const begin = (from: number) => {
-    const clock = new FakeClock()
-    const network = new FakeNetwork('b', 'me')
-    const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    const { clock, network, coherence } = fixture(['b', 'me'])
     coherence.start()
     network.onCatchUp = async () => {
       // without pauses this clock would never go on
@@ -47,10 +44,7 @@ describe('a process that wants to take values up', () => {
 describe('a process that wakes', () => {
   /** b cannot be asked before `from` milliseconds have passed; c can. */
   const wake = async (from: number, isGone = false) => {
-    const clock = new FakeClock()
-    const network = new FakeNetwork('b', 'c', 'me')
-    const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    const { clock, network, group, coherence } = fixture(['b', 'c', 'me'])
     coherence.start()
     await clock.advance(MAX_STANDSTILL)
     if (isGone) network.gone.add('b')
@@ -102,10 +96,7 @@ describe('a process that wakes', () => {
   describe('and finds nobody who could tell what it missed', () => {
     /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
     const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
-      const clock = new FakeClock()
-      const network = new FakeNetwork('b', 'me')
-      const group = new FakeGroup()
-      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+      const { clock, network, group, coherence } = fixture(['b', 'me'])
       coherence.start()
       await clock.advance(MAX_STANDSTILL)
       network.onCatchUp = async () => { throw new Error('connection refused') }
@@ -170,6 +161,7 @@ describe('a process that wakes', () => {
     network.ring = ['b', 'me']
     await clock.advance(LEASE)
     expect(network.done.filter(what => what.startsWith('ping'))).to.deep.equal(['ping b', 'ping b'])
+    network.isOpen = false
     coherence.stop()
     await clock.advance(LEASE)
     expect(network.done.filter(what => what.startsWith('ping')).length).to.equal(2)
@@ -198,13 +190,12 @@ describe('a value to be set that lies at its owner while that is frozen', () => 
   for (const [what, onCatchUp, isStored] of cases) {
     it(what, async () => {
       const clock = new Freezing()
-      const network = new FakeNetwork('me', 'b')
-      const group = new FakeGroup()
+      const { network, group, coherence } = fixture(['me', 'b'], clock)
       network.onCatchUp = onCatchUp
-      const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
       coherence.start()
       clock.slept = MAX_STANDSTILL + 1
-      const served = coherence.serveSet(7, REPLACEMENT, 'owner')
+      const setting = { ticket: 7, replacement: REPLACEMENT, hop: 'owner' } as const
+      const served = coherence.unlessOverdue(setting, () => coherence.coordinator.set(setting))
       // for so long it goes on asking
       await clock.advance(CATCH_UP_TIMEOUT)
       await served
@@ -217,28 +208,24 @@ describe('a value to be set that lies at its owner while that is frozen', () => 
 
 describe('a removal under way when the node stops', () => {
   it('is rejected: a node without members has nobody to tell, which is not to pass for having told everybody', async () => {
-    const network = new FakeNetwork('b', 'me')
+    const { network, coherence } = fixture(['b', 'me'])
     network.onRemove = () => new Promise(() => {})
-    const group = new FakeGroup()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock: new FakeClock(), random: seeded(1), log: fakeLog() })
     coherence.start()
     const removals = [coherence.remove(keys('k')), coherence.remove({ kind: 'all', group: 'g' })].map(rejection)
     network.ring = ['me']
+    network.isOpen = false
     coherence.stop()
     expect((await Promise.all(removals)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
     expect((await rejection(coherence.remove(keys('k')))).name).to.equal('NotStartedError')
   })
 
   it('[long] leaves nothing behind once it is done, although the node runs on', async () => {
-    const network = new FakeNetwork('me')
-    const group = new FakeGroup()
-    const clock = new FakeClock()
-    const coherence = new Coherence({ ring: network, network, groups: new Map([['g', group]]), group: () => group, ownedLately: () => false, onlyAsks: () => false, clock, random: seeded(1), log: fakeLog() })
+    const { clock, group, coherence } = fixture(['me'])
     coherence.start()
     const remove = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
         await coherence.remove({ kind: 'all', group: 'g' })
-        clock.jump(10)
+        await clock.advance(10)
       }
     }
     // the log and the tickets are full then

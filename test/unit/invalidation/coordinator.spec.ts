@@ -1,36 +1,24 @@
 import { expect } from 'chai'
-import { Announcer, digestOf } from '../../../src/invalidation/announcer.js'
-import { Coordinator, groupByOwner } from '../../../src/invalidation/coordinator.js'
-import { TakeOverCheck } from '../../../src/transfer/take-over-check.js'
-import { RecentRemovals, RemovalLog } from '../../../src/invalidation/removal-memory.js'
+import { digestOf } from '../../../src/invalidation/notifier.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
 import { GroupNotFoundError } from '../../../src/api/errors.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
+import { settled } from '../../support/fake-clock.js'
 import { rejection, thrownBy } from '../../support/thrown.js'
-import { FakeGroup, FakeNetwork, keys, watch } from './fake-network.js'
+import { keys, watch } from './fake-network.js'
+import { fixture } from './fixture.js'
+import type { Fixture } from './fixture.js'
+import type { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import type { Replacement } from '../../../src/rpc/wire/removal.js'
 
-interface Start { clock: FakeClock, network: FakeNetwork, group: FakeGroup, announcer: Announcer, removals: RemovalLog, recent: RecentRemovals, coordinator: Coordinator }
+const start = (...ring: string[]): Fixture => fixture(ring)
 
-function start (...ring: string[]): Start {
-  const clock = new FakeClock()
-  const network = new FakeNetwork(...ring)
-  const group = new FakeGroup()
-  const announcer = new Announcer({ ring: network, network, clock, log: fakeLog() })
-  const removals = new RemovalLog(clock)
-  const recent = new RecentRemovals()
-  const check = new TakeOverCheck({ network, recent, clock, log: fakeLog() })
-  const groups = new Map([['g', group]])
-  const find = (name: string): FakeGroup => { const found = groups.get(name); if (found === undefined) throw new GroupNotFoundError(name); else return found }
-  return { clock, network, group, announcer, removals, recent, coordinator: new Coordinator({ ring: network, network, heardBy: id => check.heardBy(id), announcer, removals, recent, groups, clock, ownedLately: () => network.wasOwner, group: find }) }
-}
+const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !log.isCurrent('g', key, [], since, new Set())
 
 const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 describe('an owner that is asked to remove', () => {
   it('forgets first, then tells everybody, and answers with the digest of who has confirmed, itself included', async () => {
-    const { clock, network, group, removals, coordinator } = start('me', 'b', 'c')
+    const { clock, network, group, log, coordinator } = start('me', 'b', 'c')
     network.onForget = id => {
       expect(group.done).to.deep.equal(['forget k'])
       return id === 'c' ? Promise.reject(new Error('no stream')) : Promise.resolve()
@@ -39,8 +27,8 @@ describe('an owner that is asked to remove', () => {
     await clock.advance(MAX_STANDSTILL)
     expect(await digest).to.equal(digestOf(['me', 'b']))
     expect([...new Set(network.done)]).to.deep.equal(['forget b 7', 'forget c 7', 'cut c'])
-    expect(removals.missedIn(0)).to.deep.equal([{ ticket: 7, removal: keys('k') }])
-    expect(coordinator.knows(7)).to.equal(true)
+    expect(log.missedIn(0)).to.deep.equal([{ ticket: 7, removal: keys('k') }])
+    expect(log.has(7)).to.equal(true)
   })
 
   it('forgets its copies once more where the key has gone to a member that had not heard yet', async () => {
@@ -77,17 +65,17 @@ describe('an owner that is asked to remove', () => {
   })
 
   it('knows from the beginning to the end that what others had may have been removed', async () => {
-    const { clock, network, recent, coordinator } = start('me', 'b')
+    const { clock, network, log, coordinator } = start('me', 'b')
     const confirmed = Promise.withResolvers<void>()
     network.onForget = () => confirmed.promise
     const removed = coordinator.remove(7, keys('k'), 'owner')
     const begun = clock.now()
-    expect([recent.mayHave('g', 'k', [], begun), recent.mayHave('g', 'other', [], begun)]).to.deep.equal([true, false])
+    expect([mayBeRemoved(log, 'k', begun), mayBeRemoved(log, 'other', begun)]).to.deep.equal([true, false])
     clock.jump(5)
-    expect(recent.mayHave('g', 'k', [], clock.now())).to.equal(false)
+    expect(mayBeRemoved(log, 'k', clock.now())).to.equal(false)
     confirmed.resolve()
     await removed
-    expect(recent.mayHave('g', 'k', [], clock.now())).to.equal(true)
+    expect(mayBeRemoved(log, 'k', clock.now())).to.equal(true)
   })
 
   it('removes in a group that it does not have, too: others may have it', async () => {
@@ -102,65 +90,65 @@ describe('an owner that is asked to set', () => {
     const { network, group, coordinator } = start('me', 'b')
     network.onForget = async () => {
       await settled()
-      await coordinator.forget('b', 7, keys('k'))
+      await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     }
-    expect(await coordinator.set(7, replacement, 'owner')).to.equal(digestOf(['me', 'b']))
+    expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(digestOf(['me', 'b']))
     expect(group.done).to.deep.equal(['forget k', 'store k'])
   })
 
   it('stores once when it is asked twice', async () => {
     const { group, coordinator } = start('me', 'b')
-    await Promise.all([coordinator.set(7, replacement, 'owner'), coordinator.set(7, replacement, 'owner')])
+    await Promise.all([coordinator.set({ ticket: 7, replacement, hop: 'owner' }), coordinator.set({ ticket: 7, replacement, hop: 'owner' })])
     expect(group.done).to.deep.equal(['forget k', 'store k'])
   })
 
   it('but is not, in its own view, passes it on, once', async () => {
     const { network, group, coordinator } = start('b', 'me')
-    expect(await coordinator.set(7, replacement, 'owner')).to.equal(0)
+    expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
-    await coordinator.set(8, replacement, 'forwarded')
+    await coordinator.set({ ticket: 8, replacement, hop: 'forwarded' })
     expect(group.done).to.deep.equal(['forget k', 'store k', 'forget copies k'])
   })
 
   it('stores the value although it was told of the removal before: by an owner that has gone since', async () => {
     const { group, coordinator } = start('me', 'b')
-    await coordinator.forget('b', 7, keys('k'))
-    await coordinator.forget('b', 8, keys('another'))
-    await coordinator.set(7, replacement, 'owner')
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
+    await coordinator.onNotified('b', { ticket: 8, removal: keys('another') })
+    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
     expect(group.done.at(-1)).to.equal('store k')
   })
 
   for (const [what, removal] of [['key', keys('k')], ['tag', { kind: 'tag', group: 'g', tag: 't' }], ['group', { kind: 'all', group: 'g' }]] as const) {
     it(`stores nothing when its ${what} has been removed since it was told: another owner had stored it`, async () => {
       const { network, group, coordinator } = start('me', 'b')
-      await coordinator.forget('b', 7, keys('k'))
-      await coordinator.forget('b', 8, removal)
-      expect(await coordinator.set(7, { ...replacement, tags: ['t'] }, 'owner')).to.equal(digestOf(network.ring))
+      await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
+      await coordinator.onNotified('b', { ticket: 8, removal })
+      expect(await coordinator.set({ ticket: 7, replacement: { ...replacement, tags: ['t'] }, hop: 'owner' })).to.equal(digestOf(network.ring))
       expect(group.done).to.not.include('store k')
     })
   }
 
   it('stores nothing when others have seen to it without it: what it would store may have been removed since', async () => {
-    const { network, group, coordinator } = start('me', 'b')
-    coordinator.learn([{ ticket: 7, removal: keys('k') }], 'b')
+    const { network, group, coordinator, missed } = start('me', 'b')
+    missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
     group.done.length = 0
-    await coordinator.set(7, replacement, 'owner')
+    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
     expect(group.done).to.not.include('store k')
-    await coordinator.set(8, replacement, 'owner')
+    await coordinator.set({ ticket: 8, replacement, hop: 'owner' })
     expect(group.done).to.include('store k')
     expect(network.done).to.include('forget b 8')
   })
 
   it('says so when it does not have the group', () => {
     const { coordinator } = start('me')
-    expect(thrownBy(() => coordinator.set(7, { ...replacement, group: 'unknown' }, 'owner'))).to.be.instanceOf(GroupNotFoundError)
+    expect(thrownBy(() => coordinator.set({ ticket: 7, replacement: { ...replacement, group: 'unknown' }, hop: 'owner' }))).to.be.instanceOf(GroupNotFoundError)
   })
 })
 
 describe('a member that is told of a removal', () => {
   it('forgets, and confirms at once when who told it is whom it would ask', async () => {
     const { network, group, coordinator } = start('b', 'me', 'c')
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect([group.done, network.done]).to.deep.equal([['forget k'], []])
   })
 
@@ -171,72 +159,72 @@ describe('a member that is told of a removal', () => {
     await coordinator.remove(7, keys('k'), 'forwarded')
     expect(network.done).to.have.members(['forget b 7', 'forget c 7', 'forget x 7'])
     network.done.length = 0
-    await coordinator.forget('b', 8, keys('k'))
+    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
     expect(network.done).to.deep.equal(['part with x'])
   })
 
   it('ends its streams to those who are not told, before it confirms, once for each removal', async () => {
-    const { network, coordinator } = start('b', 'me', 'c')
+    const { network, coordinator, missed } = start('b', 'me', 'c')
     network.strangers.add('x')
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(network.done).to.deep.equal(['part with x'])
     network.strangers.add('x')
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(network.done).to.deep.equal(['part with x'])
-    coordinator.learn([{ ticket: 8, removal: keys('k') }], 'b')
+    missed.apply([{ ticket: 8, removal: keys('k') }], 'b')
     expect(network.done).to.deep.equal(['part with x', 'part with x'])
   })
 
   it('late, with many others, tells whom it would ask only of those that one has not heard of', async () => {
-    const { network, coordinator } = start('b', 'me', 'c')
-    const missed = Array.from({ length: 200 }, (_, i) => ({ ticket: i, removal: keys(`k${i}`) }))
-    network.onCatchUp = async () => missed.slice(1)
-    coordinator.learn(missed, 'c')
+    const { network, missed } = start('b', 'me', 'c')
+    const reported = Array.from({ length: 200 }, (_, i) => ({ ticket: i, removal: keys(`k${i}`) }))
+    network.onCatchUp = async () => reported.slice(1)
+    missed.apply(reported, 'c')
     await settled()
     expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.deep.equal(['catch-up b', 'forget b 0'])
   })
 
   it('late tells all that have not heard of it, where it may concern keys of theirs', async () => {
     for (const removal of [{ kind: 'tag', group: 'g', tag: 't' }, { kind: 'all', group: 'g' }] as const) {
-      const { network, coordinator } = start('b', 'me', 'c', 'd')
+      const { network, missed } = start('b', 'me', 'c', 'd')
       network.onCatchUp = async id => id === 'b' ? [{ ticket: 7, removal }] : []
-      coordinator.learn([{ ticket: 7, removal }], 'c')
+      missed.apply([{ ticket: 7, removal }], 'c')
       await settled()
       expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.have.members(['catch-up b', 'catch-up d', 'forget d 7'])
     }
   })
 
   it('late passes it on to whom it would ask, unless that one told it, and, as the owner, to those who have copies from it', () => {
-    const { network, coordinator } = start('b', 'me', 'c')
-    coordinator.learn([{ ticket: 7, removal: keys('k') }], 'c')
-    coordinator.learn([{ ticket: 8, removal: keys('k') }], 'b')
+    const { network, missed } = start('b', 'me', 'c')
+    missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
+    missed.apply([{ ticket: 8, removal: keys('k') }], 'b')
     expect(network.done).to.deep.equal(['forget b 7'])
     const next = start('b', 'c', 'me')
-    next.coordinator.learn([{ ticket: 7, removal: keys('k') }], 'b')
+    next.missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
     expect(next.network.done, 'who comes after that one').to.deep.equal(['forget c 7'])
     const mine = start('me', 'b', 'c')
     for (const id of ['b', 'c']) mine.network.held.set(id, Infinity)
-    mine.coordinator.learn([{ ticket: 7, removal: keys('k') }], 'c')
+    mine.missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
     expect(mine.network.done).to.deep.equal(['forget b 7'])
   })
 
   it('forgets again what was removed after a value that came to be set late', async () => {
-    const { group, coordinator } = start('me', 'b')
-    await coordinator.forget('b', 8, keys('k'))
-    await coordinator.set(7, replacement, 'owner')
+    const { group, coordinator, missed } = start('me', 'b')
+    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
+    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
     expect(group.done.at(-1)).to.equal('store k')
-    coordinator.learn([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }], 'b')
+    missed.apply([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }], 'b')
     expect(group.done.at(-1)).to.equal('forget k')
   })
 
   it('does not forget a newer value when it is told of these two once more', async () => {
-    const { group, coordinator } = start('me', 'b')
-    await coordinator.forget('b', 8, keys('k'))
-    await coordinator.set(7, replacement, 'owner')
-    const missed = [{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }]
-    coordinator.learn(missed, 'b')
+    const { group, coordinator, missed } = start('me', 'b')
+    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
+    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
+    const reported = [{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }]
+    missed.apply(reported, 'b')
     const done = [...group.done]
-    coordinator.learn(missed, 'b')
+    missed.apply(reported, 'b')
     expect(group.done).to.deep.equal(done)
   })
 
@@ -244,8 +232,8 @@ describe('a member that is told of a removal', () => {
     const { network, coordinator } = start('b', 'me', 'c')
     const confirmed = Promise.withResolvers<void>()
     network.onForget = () => confirmed.promise
-    const told = coordinator.forget('c', 7, keys('k'))
-    const watched = watch(told)
+    const told = coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
+    const watched = watch(Promise.resolve(told))
     await settled()
     expect([network.done, watched.isOver]).to.deep.equal([['forget b 7'], false])
     confirmed.resolve()
@@ -254,48 +242,48 @@ describe('a member that is told of a removal', () => {
 
   it('tells everybody else when it is itself the owner, in its own view', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(network.done).to.deep.equal(['forget c 7'])
   })
 
   it('knows until all it has to tell have confirmed that what they had may have been removed', async () => {
     for (const ring of [['me', 'b', 'c'], ['c', 'b', 'me']]) {
-      const { clock, network, recent, coordinator } = start(...ring)
+      const { clock, network, log, coordinator } = start(...ring)
       const confirmed = Promise.withResolvers<void>()
       network.onForget = () => confirmed.promise
-      const told = coordinator.forget('b', 7, keys('k'))
+      const told = coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await settled()
       clock.jump(5)
-      expect(recent.mayHave('g', 'k', [], clock.now())).to.equal(false)
+      expect(mayBeRemoved(log, 'k', clock.now())).to.equal(false)
       confirmed.resolve()
       await told
-      expect(recent.mayHave('g', 'k', [], clock.now())).to.equal(true)
+      expect(mayBeRemoved(log, 'k', clock.now())).to.equal(true)
     }
   })
 
   it('tells everybody else when it may have been the owner a moment ago', async () => {
     const { network, coordinator } = start('b', 'me', 'c')
     network.wasOwner = true
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(network.done).to.deep.equal(['forget c 7'])
   })
 
   it('tells those that have joined in the last seconds: the owner may not know them', async () => {
     const { clock, network, coordinator } = start('b', 'me', 'c', 'd')
-    coordinator.joined('c')
+    coordinator.onJoin('c')
     await clock.advance(LEASE - 1)
-    coordinator.joined('d')
-    await coordinator.forget('b', 7, keys('k'))
+    coordinator.onJoin('d')
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(network.done).to.deep.equal(['forget c 7', 'forget d 7'])
     await clock.advance(1)
-    await coordinator.forget('b', 8, keys('k'))
+    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
     expect(network.done.slice(2)).to.deep.equal(['forget d 8'])
   })
 
   for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
     it(`tells everybody else of a removal of the kind '${removal.kind}': everybody owns something`, async () => {
       const { network, coordinator } = start('b', 'me', 'c')
-      await coordinator.forget('b', 7, removal)
+      await coordinator.onNotified('b', { ticket: 7, removal })
       expect(network.done).to.deep.equal(['forget c 7'])
     })
   }
@@ -303,14 +291,14 @@ describe('a member that is told of a removal', () => {
   it('a second time forgets copies again, and waits for nobody: who told it may be waiting for it', async () => {
     const { network, group, coordinator } = start('me', 'b', 'c')
     network.onForget = () => new Promise(() => {})
-    const first = watch(coordinator.forget('b', 7, keys('k')))
-    await coordinator.forget('c', 7, keys('k'))
+    const first = watch(Promise.resolve(coordinator.onNotified('b', { ticket: 7, removal: keys('k') })))
+    await coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
     expect([first.isOver, group.done, network.done]).to.deep.equal([false, ['forget k', 'forget copies k'], ['forget c 7']])
   })
 
   it('that is then asked to see to the same removal does not begin again', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
-    await coordinator.forget('b', 7, keys('k'))
+    await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(await coordinator.remove(7, keys('k'), 'owner')).to.equal(digestOf(['me', 'b', 'c']))
     expect(network.done).to.deep.equal(['forget c 7'])
   })
@@ -319,19 +307,12 @@ describe('a member that is told of a removal', () => {
 describe('two members that see to one removal and tell each other', () => {
   it('do not wait for each other for ever', async () => {
     const [a, b] = [start('me', 'other'), start('me', 'other')]
-    a.network.onForget = () => b.coordinator.forget('other', 7, { kind: 'all', group: 'g' })
-    b.network.onForget = () => a.coordinator.forget('other', 7, { kind: 'all', group: 'g' })
+    a.network.onForget = async () => b.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    b.network.onForget = async () => a.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
     const removals = [a, b].map(({ coordinator }) => coordinator.remove(7, { kind: 'all', group: 'g' }, 'forwarded'))
     const watched = removals.map(watch)
     await settled()
     expect(watched.map(({ isOver }) => isOver)).to.deep.equal([true, true])
     expect(a.clock.timers + b.clock.timers).to.equal(0)
-  })
-})
-
-describe('keys by owner', () => {
-  it('are each once, in their order; those that nobody owns are left out', () => {
-    const owners: Record<string, string> = { x: 'a', y: 'b', z: 'a' }
-    expect([...groupByOwner(['x', 'n', 'y', 'z'], key => owners[key])]).to.deep.equal([['a', ['x', 'z']], ['b', ['y']]])
   })
 })

@@ -1,18 +1,21 @@
 // A cluster as the rules of coherence see it, whose answers a test gives.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { digestOf } from '../../../src/invalidation/announcer.js'
+import { digestOf } from '../../../src/invalidation/notifier.js'
 import type { Lease } from '../../../src/store/lease.js'
-import type { InvalidatedGroup, Ring } from '../../../src/invalidation/ports.js'
+import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
 import type { Other, Others } from '../../../src/rpc/port.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../../../src/rpc/wire/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-export class FakeNetwork implements Ring, Others {
+export class FakeNetwork implements ClusterView, Others {
   readonly self = 'me'
   readonly waiting = 0
+  isOpen = true
+  /** Peers that members name, but that have not spoken yet. */
+  named: string[] = []
   /** Owner first, then its successor. This node may be among them. */
   ring: string[]
   readonly held = new Map<string, number>()

@@ -1,38 +1,29 @@
 import { expect } from 'chai'
-import { Announcer, digestOf } from '../../../src/invalidation/announcer.js'
-import { Coordinator } from '../../../src/invalidation/coordinator.js'
-import { RecentRemovals, RemovalLog } from '../../../src/invalidation/removal-memory.js'
-import { Remover } from '../../../src/invalidation/remover.js'
+import { digestOf } from '../../../src/invalidation/notifier.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS } from '../../../src/util/constants.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/api/errors.js'
 import { LargePacketsLostError } from '../../../src/rpc/port.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { seeded } from '../../support/seeds.js'
+import type { FakeClock } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
-import { FakeGroup, FakeNetwork, keys, PEER_ID, watch } from './fake-network.js'
+import { keys, PEER_ID, watch } from './fake-network.js'
+import { fixture } from './fixture.js'
+import type { FakeGroup, FakeNetwork } from './fake-network.js'
 import type { Removal, Replacement } from '../../../src/rpc/wire/removal.js'
 
 interface Start { clock: FakeClock, network: FakeNetwork, group: FakeGroup, remove: (removal: Removal) => Promise<void>, set: () => Promise<void>, stop: () => void, verbs: () => string[] }
 
 function start (...ring: string[]): Start {
-  const clock = new FakeClock()
-  const network = new FakeNetwork(...ring)
-  const group = new FakeGroup()
-  const log = fakeLog()
-  const announcer = new Announcer({ ring: network, network, clock, log })
-  const coordinator = new Coordinator({ ring: network, network, heardBy: async () => undefined, announcer, removals: new RemovalLog(clock), recent: new RecentRemovals(), groups: new Map([['g', group]]), clock, ownedLately: () => false, group: () => group })
-  const remover = new Remover({ ring: network, network, groups: new Map(), coordinator, announcer, clock, random: seeded(1), log, isRunning: () => true })
-  network.onTold = (from, ticket, removal) => coordinator.forget(from, ticket, removal)
-  let isStopped = false
+  const { clock, network, group, coherence, coordinator, remover } = fixture(ring)
+  coherence.fence.isOpen = () => true
+  network.onTold = async (from, ticket, removal) => coordinator.onNotified(from, { ticket, removal })
   const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
   return {
     clock,
     network,
     group,
-    remove: removal => remover.remove(removal, () => isStopped),
-    set: () => remover.set(replacement, 'all', () => isStopped),
-    stop: () => { isStopped = true },
+    remove: removal => remover.remove(removal),
+    set: () => remover.set(replacement, 'all'),
+    stop: () => { remover.stop() },
     // without tickets, which are random
     verbs: () => network.done.map(line => line.replace(/^(forget \w+) .*/, '$1'))
   }
@@ -151,14 +142,14 @@ describe('removing for a caller of this node', () => {
     expect((err.cause as Error).message).to.equal('no stream')
   })
 
-  it('gives up when it is told to stop', async () => {
+  it('gives up when the node stops', async () => {
     const { remove, network, clock, stop } = start('b', 'me')
     network.onRemove = fail
     const failed = rejection(remove(keys('k')))
     await clock.advance(10)
     stop()
     await clock.advance(250)
-    expect(await failed).to.be.instanceOf(InvalidationIncompleteError)
+    expect((await failed).name).to.equal('NotStartedError')
     expect(clock.timers).to.equal(0)
   })
 

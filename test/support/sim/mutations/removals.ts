@@ -1,12 +1,12 @@
 // Mutations of the safeguards for removals and catching up.
 
 import { Lease } from '../../../../src/store/lease.js'
-import { Announcer } from '../../../../src/invalidation/announcer.js'
+import { Notifier } from '../../../../src/invalidation/notifier.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up.js'
-import { Coherence } from '../../../../src/invalidation/coherence.js'
+import { Remover } from '../../../../src/invalidation/remover.js'
 import { Coordinator } from '../../../../src/invalidation/coordinator.js'
 import { ReadFence } from '../../../../src/invalidation/read-fence.js'
-import { Heard, TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
+import { MissedRemovals } from '../../../../src/invalidation/missed-removals.js'
 import { CacheGroup } from '../../../../src/read/cache-group.js'
 import { Network } from '../../../../src/rpc/network.js'
 import { Peer } from '../../../../src/rpc/peer.js'
@@ -17,7 +17,7 @@ import * as removals from '../scenarios/removals.js'
 import * as loads from '../scenarios/loads.js'
 
 /** Has `inside` in force while a method of the coordinator runs, up to where it first waits. */
-function duringCoordinator (name: 'remove' | 'set' | 'forget', inside: () => () => void, after?: () => void): () => void {
+function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () => () => void, after?: () => void): () => void {
   return patch(Coordinator, name, original => function (this: Coordinator, ...args: never[]) {
     const undo = inside()
     try {
@@ -39,16 +39,10 @@ function forgetsLast (): () => void {
 
 /** `cache.removeByTag` is a removal for each group, the last derived one first. */
 function removesGroupByGroup (): () => void {
-  return patch(Coherence, 'remove', original => async function (this: Coherence, removal) {
+  return patch(Remover, 'remove', original => async function (this: Remover, removal) {
     for (const group of ['derived 3', 'derived 2', 'derived 1', 'g']) await original.call(this, { ...removal, group })
   })
 }
-
-/** What a member says that has heard of every removal. */
-const HEARD_ALL = new class extends Heard {
-  override hasAll (): boolean { return true }
-  override has (): boolean { return true }
-}(0, [])
 
 export const mutations: readonly Mutation[] = [
   {
@@ -59,10 +53,10 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a removal does not wait for acknowledgements',
     scenario: removals.lateNotification,
-    apply: () => patch(Announcer, 'tell', original => function (this: Announcer, ids, ticket, removal) {
-      const told = [...ids]
-      original.call(this, told, ticket, removal).catch(nothing)
-      return Promise.resolve(told)
+    apply: () => patch(Notifier, 'notify', original => function (this: Notifier, ids, announced) {
+      const notified = new Set(ids)
+      void original.call(this, notified, announced)
+      return Promise.resolve(notified)
     })
   },
   {
@@ -88,7 +82,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a member answers a peer before it has caught up with it',
     scenario: removals.firstMeeting,
-    apply: () => patch(Coherence, 'onPeer', () => async () => {})
+    apply: () => patch(CatchUp, 'with', () => async () => {})
   },
   {
     name: 'a process that was frozen answers from memory at once',
@@ -111,16 +105,16 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a notified member notifies nobody else',
     scenario: removals.membersDisagreeOnOwner,
-    apply: () => duringCoordinator('forget', () => patch(Announcer, 'tell', () => async () => []))
+    apply: () => duringCoordinator('onNotified', () => patch(Notifier, 'notify', () => async () => new Set()))
   },
   {
     name: 'members do not pass removals on to newcomers',
     scenario: removals.ownerHasNotMetNewcomer,
-    apply: () => patch(Coordinator, 'joined', () => nothing)
+    apply: () => patch(Coordinator, 'onJoin', () => nothing)
   },
   {
     name: 'a member that hears late of a clear does not notify the others',
     scenario: removals.clearIsHeardLate,
-    apply: () => patch(TakeOverCheck, 'heardBy', () => async () => HEARD_ALL)
+    apply: () => patch(MissedRemovals, 'heardBy', () => async () => Object.assign(new Set<number>(), { has: () => true }))
   }
 ]

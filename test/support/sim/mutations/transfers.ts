@@ -4,7 +4,7 @@ import { Eviction } from '../../../../src/store/eviction.js'
 import { GroupStore } from '../../../../src/store/group-store.js'
 import { MovingLease } from '../../../../src/store/lease.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up.js'
-import { RecentRemovals } from '../../../../src/invalidation/removal-memory.js'
+import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
 import { TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as transfers from '../scenarios/transfers.js'
@@ -36,7 +36,7 @@ export const mutations: readonly Mutation[] = [
     scenario: transfers.removalBeforeTransfer,
     apply: () => all(
       removalsSpare('moving'),
-      patch(RecentRemovals, 'tickets', () => () => []),
+      patch(RemovalLog, 'isCurrent', () => () => true),
       patch(TakeOverCheck, 'hasOutlived', () => () => true)
     )
   },

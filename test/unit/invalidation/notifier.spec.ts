@@ -1,123 +1,120 @@
 import { expect } from 'chai'
+import { digestOf } from '../../../src/invalidation/notifier.js'
 import { Lease } from '../../../src/store/lease.js'
-import { Announcer, digestOf } from '../../../src/invalidation/announcer.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { FakeNetwork, keys, watch } from './fake-network.js'
+import { settled } from '../../support/fake-clock.js'
+import { keys, watch } from './fake-network.js'
+import { fixture } from './fixture.js'
+import type { Fixture } from './fixture.js'
 
-function start (...ring: string[]): { clock: FakeClock, network: FakeNetwork, announcer: Announcer } {
-  const clock = new FakeClock()
-  const network = new FakeNetwork(...ring)
-  return { clock, network, announcer: new Announcer({ ring: network, network, clock, log: fakeLog() }) }
-}
+const start = (...ring: string[]): Fixture => fixture(ring)
 
 const never = (): Promise<never> => new Promise(() => {})
 const fail = async (): Promise<never> => { throw new Error('no stream') }
 
 describe('telling members of a removal', () => {
   it('is over when all have confirmed, and says who did', async () => {
-    const { clock, network, announcer } = start('me', 'b', 'c')
+    const { clock, network, notifier } = start('me', 'b', 'c')
     const confirmed = Promise.withResolvers<void>()
     network.onForget = id => id === 'b' ? Promise.resolve() : confirmed.promise
-    const told = announcer.tell(['b', 'c'], 7, keys('k'))
+    const told = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await settled()
     expect([network.done, watched.isOver]).to.deep.equal([['forget b 7', 'forget c 7'], false])
     confirmed.resolve()
-    expect(await told).to.deep.equal(['b', 'c'])
+    expect([...await told]).to.deep.equal(['b', 'c'])
     expect(clock.timers).to.equal(0)
   })
 
   it('waits for nobody when there is nobody', async () => {
-    expect(await start('me').announcer.tell([], 7, keys('k'))).to.deep.equal([])
+    expect([...await start('me').notifier.notify([], { ticket: 7, removal: keys('k') })]).to.deep.equal([])
   })
 
   it('waits out the lease of one that cannot be told, to the millisecond, having cut it off first', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     network.onForget = fail
     network.held.set('b', 3_000)
-    const told = announcer.tell(['b'], 7, keys('k'))
+    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await clock.advance(MAX_STANDSTILL)
     expect(network.done.at(-1)).to.equal('cut b')
     await clock.advance(2_999 - MAX_STANDSTILL)
     expect(watched.isOver).to.equal(false)
     await clock.advance(1)
-    expect(await told).to.deep.equal([])
+    expect([...await told]).to.deep.equal([])
   })
 
   it('tells one again whose stream broke, for the time that a standstill may take, and not longer: without a lease it has no copy it may serve', async () => {
-    const { clock, network, announcer } = start('me', 'b', 'c')
+    const { clock, network, notifier } = start('me', 'b', 'c')
     let failures = 3
     network.onForget = id => id === 'b' || failures-- > 0 ? fail() : Promise.resolve()
     clock.jump(10_000)
     network.held.set('b', 10_000)
-    const told = announcer.tell(['b', 'c'], 7, keys('k'))
+    const told = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await clock.advance(MAX_STANDSTILL / 2)
     expect([watched.isOver, failures]).to.deep.equal([false, -1])
     await clock.advance(MAX_STANDSTILL / 2)
-    expect(await told).to.deep.equal(['c'])
+    expect([...await told]).to.deep.equal(['c'])
     expect([network.done.at(-1), network.cutSince], 'contact from before it was told').to.deep.equal(['cut b', 10_000])
     expect(network.done.filter(done => done === 'forget b 7')).to.have.length.within(5, 10)
   })
 
   it('counts one that is certainly dead as one that has confirmed, lease or not', async () => {
-    const { network, announcer } = start('me', 'b')
+    const { network, notifier } = start('me', 'b')
     network.onForget = fail
     network.gone.add('b')
     network.held.set('b', 1e9)
-    expect(await announcer.tell(['b'], 7, keys('k'))).to.deep.equal(['b'])
+    expect([...await notifier.notify(['b'], { ticket: 7, removal: keys('k') })]).to.deep.equal(['b'])
     expect(network.done).to.deep.equal(['forget b 7'])
   })
 
   it('waits out the lease of one that was found dead before, and does not answer now: it may have been started anew', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     network.onForget = never
     network.gone.add('b')
     network.held.set('b', 3_000)
-    const told = announcer.tell(['b'], 7, keys('k'))
+    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await clock.advance(2_999)
     expect(watched.isOver).to.equal(false)
     await clock.advance(1)
-    expect(await told).to.deep.equal([])
+    expect([...await told]).to.deep.equal([])
   })
 
   it('gives a silent one without a lease the time that a standstill may take, then cuts it off', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     network.onForget = never
-    const told = announcer.tell(['b'], 7, keys('k'))
+    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await clock.advance(MAX_STANDSTILL - 1)
     expect([watched.isOver, network.done]).to.deep.equal([false, ['forget b 7']])
     await clock.advance(1)
-    expect(await told).to.deep.equal([])
+    expect([...await told]).to.deep.equal([])
     expect(network.done).to.deep.equal(['forget b 7', 'cut b'])
   })
 
   it('waits for a slow one for as long as it is in touch, and takes its confirmation then', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     const confirmed = Promise.withResolvers<void>()
     network.onForget = () => confirmed.promise
     const lease = new Lease('b', LEASE)
     network.leases.set('b', lease)
-    const told = announcer.tell(['b'], 7, keys('k'))
+    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     for (let now = 0; now < 5 * LEASE; now += 1_000) {
       await clock.advance(1_000)
       lease.until = clock.now() + LEASE
     }
     expect(network.done).to.deep.equal(['forget b 7'])
     confirmed.resolve()
-    expect(await told).to.deep.equal(['b'])
+    expect([...await told]).to.deep.equal(['b'])
   })
 
   it('waits for one that is silent until a lease after its last contact', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     network.onForget = never
     network.held.set('b', LEASE)
-    const told = announcer.tell(['b'], 7, keys('k'))
+    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     const watched = watch(told)
     await clock.advance(2_000)
     network.held.set('b', 2_000 + LEASE)
@@ -128,12 +125,12 @@ describe('telling members of a removal', () => {
   })
 
   it('after a change of the ring, waits a lease from there for one that cannot be told: it may have copies of the owner before', async () => {
-    const { clock, network, announcer } = start('me', 'b')
+    const { clock, network, notifier } = start('me', 'b')
     network.onForget = fail
     clock.jump(10_000)
-    announcer.onRingChange()
+    notifier.onRingChange()
     clock.jump(1_000)
-    const told = watch(announcer.tell(['b'], 7, keys('k')))
+    const told = watch(notifier.notify(['b'], { ticket: 7, removal: keys('k') }))
     await clock.advance(LEASE - 1_001)
     expect(told.isOver).to.equal(false)
     await clock.advance(1)
@@ -141,10 +138,10 @@ describe('telling members of a removal', () => {
   })
 
   it('waits for several at a time, not for one after the other', async () => {
-    const { clock, network, announcer } = start('me', 'b', 'c', 'd')
+    const { clock, network, notifier } = start('me', 'b', 'c', 'd')
     network.onForget = fail
     for (const [id, until] of [['b', 1_000], ['c', 2_000], ['d', 3_000]] as const) network.held.set(id, until)
-    const told = watch(announcer.tell(['b', 'c', 'd'], 7, keys('k')))
+    const told = watch(notifier.notify(['b', 'c', 'd'], { ticket: 7, removal: keys('k') }))
     await clock.advance(2_999)
     expect(told.isOver).to.equal(false)
     await clock.advance(1)
@@ -152,12 +149,13 @@ describe('telling members of a removal', () => {
   })
 })
 
-describe('who is told of a removal', () => {
-  it('is every member, and who has a lease of ours without being one; never this node, nor who told us', () => {
-    const { network, announcer } = start('b', 'me', 'c')
+describe('who is notified of a removal', () => {
+  it('is every member, and each lease holder that is none; never this node, nor the member that notified it', async () => {
+    const { network, coordinator } = start('me', 'b', 'c')
     network.held.set('c', 5).set('former', 5).set('me', 5)
-    expect([...announcer.audience()]).to.have.members(['b', 'c', 'former'])
-    expect([...announcer.audience('c')]).to.have.members(['b', 'former'])
+    await coordinator.remove(7, keys('k'), 'owner')
+    await coordinator.onNotified('c', { ticket: 8, removal: keys('k') })
+    expect(network.done).to.deep.equal(['forget b 7', 'forget c 7', 'forget former 7', 'forget b 8', 'forget former 8'])
   })
 })
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { View } from '../../../src/cluster/view.js'
-import { partWithUntold } from '../../../src/invalidation/coordinator.js'
+import { endUnnotifiedStreams } from '../../../src/invalidation/coordinator.js'
 import { LEASE } from '../../../src/util/constants.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
@@ -22,31 +22,31 @@ describe('a peer with a stream', () => {
   it('that is no member is parted with', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
-    partWithUntold(view, peers, 'members and holders')
+    endUnnotifiedStreams({ view, network: peers }, true)
     expect([peers.asked().map(({ id }) => id), peers.peer(far).openSince]).to.deep.equal([[], Infinity])
   })
 
   it('that is a member is not', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     view.put({ id: far, name: 'far', weight: 1, state: 'alive', incarnation: 0, since: 0, addresses: [] })
-    partWithUntold(view, peers, 'members and holders')
+    endUnnotifiedStreams({ view, network: peers }, true)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
   })
 
   it('that may hold a copy is told, and not parted with until its lease has ended', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
-    partWithUntold(view, peers, 'members and holders')
+    endUnnotifiedStreams({ view, network: peers }, true)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
     await clock.advance(LEASE)
-    partWithUntold(view, peers, 'members and holders')
+    endUnnotifiedStreams({ view, network: peers }, true)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([])
   })
 
   it('that may hold a copy is parted with when only members are told', async () => {
     const { pair: { near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
-    partWithUntold(view, peers, 'members')
+    endUnnotifiedStreams({ view, network: peers }, false)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([])
   })
 })

@@ -1,0 +1,127 @@
+// Notifies peers of a removal, and waits until none of them can answer with what was removed.
+
+import { ConnectionLostError } from '../api/errors.js'
+import { hash32 } from '../cluster/ring/hash-ring.js'
+import { forgetting } from '../rpc/messages/invalidation.js'
+import { INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.js'
+import type { Announced } from '../rpc/wire/removal.js'
+import type { Ports } from './ports.js'
+
+/** Milliseconds to wait before notifying a peer again after a failed attempt. */
+const RETRY_PAUSE = 200
+
+export class Notifier {
+  readonly #ports: Ports
+  #ringChangedAt = -Infinity
+  /** The lost member, if its loss was the only cause of the last ring change. */
+  #lost: string | undefined
+  /** When the ring last changed for another reason. */
+  #otherChangeAt = -Infinity
+
+  constructor (ports: Ports) {
+    this.#ports = ports
+  }
+
+  /** @param lost - the member that left, if nothing else has changed */
+  onRingChange (lost?: string): void {
+    if (lost === undefined || lost !== this.#lost) this.#otherChangeAt = this.#ringChangedAt
+    this.#ringChangedAt = this.#ports.clock.now()
+    this.#lost = lost
+  }
+
+  /**
+   * Resolves when each peer has acknowledged the removal, or cannot have a running lease any more. A peer that keeps no
+   * values is notified like the others, but nobody waits for it. Never rejects.
+   *
+   * @returns the peers that have acknowledged, keep no values, or are gone for certain
+   */
+  notify (ids: Iterable<string>, announced: Announced): Promise<ReadonlySet<string>> {
+    const acknowledged = new Set(ids)
+    let pending = 0
+    return new Promise(resolve => {
+      for (const id of acknowledged) {
+        const isAwaited = !this.#ports.lacksLease(id)
+        if (isAwaited) pending++
+        this.#notifyOne(id, announced, hasAcknowledged => {
+          if (!isAwaited) return
+          if (!hasAcknowledged) acknowledged.delete(id)
+          if (--pending === 0) resolve(acknowledged)
+        })
+      }
+      if (pending === 0) resolve(acknowledged)
+    })
+  }
+
+  /**
+   * Notifies a peer, and retries, because a stream may just have broken. A dead peer counts as having acknowledged, but
+   * is tried first: it may have restarted since it was found dead.
+   *
+   * The peer gets MAX_STANDSTILL, as connecting may take time; one that is frozen for longer resyncs before it answers
+   * anything. After that this node waits as long as the peer is in contact, INVALIDATION_TIMEOUT at most.
+   *
+   * @param done - called once, in a later tick
+   */
+  #notifyOne (id: string, announced: Announced, done: (hasAcknowledged: boolean) => void): void {
+    const { network, clock, log } = this.#ports
+    const start = clock.now()
+    let isOver = false
+
+    const end = (hasAcknowledged: boolean): void => {
+      if (isOver) return
+      isOver = true
+      clock.clearTimeout(timer)
+      if (hasAcknowledged) done(true)
+      else this.#cutOff(id, start, () => { done(false) })
+    }
+    const send = (): void => {
+      if (isOver) return
+      network.peer(id).call(forgetting(announced.removal), announced).then(() => { end(true) }, (err: unknown) => {
+        log('%s could not be notified of a removal - %e', id, err)
+        if (network.peer(id).isGone) end(true)
+        else if (clock.now() + RETRY_PAUSE >= start + MAX_STANDSTILL) end(false)
+        else clock.setTimeout(send, RETRY_PAUSE)
+      })
+    }
+    const checkContact = (): void => {
+      const patience = Math.max(start + MAX_STANDSTILL, this.#leaseEnd(id), network.peer(id).lease?.until ?? -Infinity)
+      const left = Math.min(start + INVALIDATION_TIMEOUT, patience) - clock.now()
+      if (left > 0) timer = clock.setTimeout(checkContact, left)
+      else end(false)
+    }
+
+    let timer = clock.setTimeout(checkContact, MAX_STANDSTILL)
+    send()
+  }
+
+  /**
+   * Ends the streams of a peer that did not acknowledge, and waits for its lease to end. With open streams: 1. the
+   * peer's lease is running; 2. the peer asks for something and gets an answer; 3. that contact renews the lease. A
+   * stream that was opened after `notifiedAt` has begun with a catch-up.
+   */
+  #cutOff (id: string, notifiedAt: number, done: () => void): void {
+    const { network, clock, log } = this.#ports
+    const left = this.#leaseEnd(id) - clock.now()
+    log('%s did not acknowledge a removal; waiting for its lease to end', id)
+    network.peer(id).avoid(new ConnectionLostError('a removal was not acknowledged'), notifiedAt)
+    if (left > 0) clock.setTimeout(done, left)
+    else done()
+  }
+
+  /**
+   * Returns when the peer's copies expire by themselves, including copies that this node does not know of: 1. the owner
+   * grants a lease; 2. the owner dies, and this node owns the key; 3. the holder, in contact with the dead owner until
+   * then, is cut off from this node. Its copy lives for one lease after step 2. The lost owner itself holds no such
+   * copies.
+   */
+  #leaseEnd (id: string): number {
+    const changedAt = this.#lost === id ? this.#otherChangeAt : this.#ringChangedAt
+    return Math.max(this.#ports.network.holders().get(id) ?? -Infinity, changedAt + LEASE)
+  }
+}
+
+/** Equal sets of members have the same digest. Different sets collide with a chance of 2⁻³². */
+export function digestOf (ids: Iterable<string>): number {
+  let sum = 0
+  for (const id of ids) sum = (sum + hash32(id)) >>> 0
+  return sum
+}

@@ -1,0 +1,92 @@
+// A ring buffer of rows of numbers, which finds rows by a key. It lives in two typed arrays: under a flood of removals,
+// Maps of objects leave garbage that grows the process far beyond what they hold.
+
+const FIRST_SIZE = 64
+
+// the columns that all rows have
+const KEY = 0
+/** The previous row in the same hash bucket. */
+const PREVIOUS = 1
+export const TIME = 2
+/** The first of the user's own columns. */
+export const VALUE = 3
+
+/** Rows are numbered from 1, in the order in which they were appended. 0 = no row. */
+export class RowIndex {
+  /** The oldest row that has not been overwritten. */
+  first = 1
+  /** The newest row. */
+  last = 0
+  /** The time of the newest row that has been overwritten. */
+  overwrittenAt = -Infinity
+  readonly #width: number
+  readonly #maxSize: number
+  readonly #keptFor: number
+  /** By bucket: its newest row. There are as many buckets as rows. */
+  #heads = new Float64Array(FIRST_SIZE)
+  #cells: Float64Array
+
+  /**
+   * @param values - how many columns there are from {@link VALUE} on
+   * @param maxSize - a power of two
+   * @param keptFor - milliseconds. The buffer grows rather than overwrite a younger row, up to `maxSize` rows
+   */
+  constructor (values: number, maxSize: number, keptFor: number) {
+    this.#width = VALUE + values
+    this.#maxSize = maxSize
+    this.#keptFor = keptFor
+    this.#cells = new Float64Array(FIRST_SIZE * this.#width)
+  }
+
+  /** Must be called with a row from {@link first} to {@link last}. */
+  get (row: number, column: number): number {
+    return this.#cells[row % this.#heads.length * this.#width + column] as number
+  }
+
+  set (row: number, column: number, value: number): void {
+    this.#cells[row % this.#heads.length * this.#width + column] = value
+  }
+
+  /** @param key - an integer below 2⁵³ @returns the new row */
+  append (key: number, now: number, value: number): number {
+    const size = this.#heads.length
+    if (this.last - this.first + 1 === size) {
+      if (size < this.#maxSize && now - this.get(this.first, TIME) <= this.#keptFor) this.#grow()
+      else this.overwrittenAt = this.get(this.first++, TIME)
+    }
+    const row = ++this.last
+    const at = row % this.#heads.length * this.#width
+    this.#cells[at + KEY] = key
+    this.#cells[at + TIME] = now
+    this.#cells[at + VALUE] = value
+    this.#link(row, key)
+    return row
+  }
+
+  /** Returns the newest row with this key; with `before`, which has the same key, the newest one before that. */
+  find (key: number, before?: number): number {
+    let row = before === undefined ? this.#heads[this.#bucketOf(key)] as number : this.get(before, PREVIOUS)
+    while (row >= this.first && this.get(row, KEY) !== key) row = this.get(row, PREVIOUS)
+    return row >= this.first ? row : 0
+  }
+
+  #bucketOf (key: number): number {
+    return (key ^ key / 2 ** 32) & (this.#heads.length - 1)
+  }
+
+  #link (row: number, key: number): void {
+    const bucket = this.#bucketOf(key)
+    this.set(row, PREVIOUS, this.#heads[bucket] as number)
+    this.#heads[bucket] = row
+  }
+
+  #grow (): void {
+    const cells = this.#cells
+    this.#heads = new Float64Array(2 * this.#heads.length)
+    this.#cells = new Float64Array(2 * cells.length)
+    // a row's new position is its old one in one of the two halves
+    this.#cells.set(cells)
+    this.#cells.set(cells, cells.length)
+    for (let row = this.first; row <= this.last; row++) this.#link(row, this.get(row, KEY))
+  }
+}

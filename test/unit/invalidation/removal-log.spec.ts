@@ -1,0 +1,221 @@
+import { expect } from 'chai'
+import { Part, RemovalLog } from '../../../src/invalidation/removal-log.js'
+import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { announced, keys, textOf } from './fake-network.js'
+import type { Removal } from '../../../src/rpc/wire/removal.js'
+
+function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number) => string[] | 'all' } {
+  const clock = new FakeClock()
+  const log = new RemovalLog(clock)
+  return {
+    clock,
+    log,
+    missed: elapsed => {
+      const removals = log.missedIn(elapsed)
+      return removals === 'all' ? 'all' : removals.map(({ removal }) => textOf(removal))
+    }
+  }
+}
+
+const many = (count: number): Removal => keys(...Array.from({ length: count }, (_, i) => `${i}`))
+
+describe('the log of removals', () => {
+  it('has nothing to tell when nothing was removed, however long ago', () => {
+    const { missed } = start()
+    expect([missed(0), missed(1e9), missed(Infinity)]).to.deep.equal([[], [], []])
+  })
+
+  it('tells what came in the time asked for and two leases before it, oldest first, to the millisecond', () => {
+    const { clock, log, missed } = start()
+    log.add(announced(keys('a')))
+    clock.jump(100)
+    log.add(announced({ kind: 'tag', group: 'g', tag: 't' }))
+    clock.jump(100)
+    log.add(announced({ kind: 'all', group: 'g' }))
+    clock.jump(MISSED_MARGIN)
+    expect(missed(Infinity)).to.deep.equal(['a', 'tag t', 'all'])
+    expect(missed(200)).to.deep.equal(['a', 'tag t', 'all'])
+    expect(missed(199)).to.deep.equal(['tag t', 'all'])
+    expect(missed(100)).to.deep.equal(['tag t', 'all'])
+    expect(missed(99)).to.deep.equal(['all'])
+    expect(missed(0)).to.deep.equal(['all'])
+    clock.jump(1)
+    expect(missed(0)).to.deep.equal([])
+  })
+
+  it('holds so many keys and tags, and not one more', () => {
+    const { clock, log, missed } = start()
+    log.add(announced(keys('first')))
+    clock.jump(1)
+    log.add(announced(many(MAX_LOGGED_REMOVALS - 1)))
+    clock.jump(1)
+    expect(missed(2)).to.have.length(2)
+    log.add(announced({ kind: 'tag', group: 'g', tag: 'one too many' }))
+    clock.jump(MISSED_MARGIN)
+    expect(missed(Infinity)).to.equal('all')
+    expect(missed(0)).to.deep.equal(['tag one too many'])
+  })
+
+  it('holds so many bytes of them, and forgets the older half of what is more', () => {
+    const { clock, log, missed } = start()
+    const long = (i: number): Removal => keys(`${i}`.padEnd(65_535, '.'))
+    const fitting = Math.floor(MAX_LOGGED_BYTES / (2 * 65_535))
+    for (let i = 0; i < fitting; i++) log.add(announced(long(i)))
+    clock.jump(1)
+    expect(missed(Infinity)).to.have.length(fitting)
+    log.add(announced(long(fitting)))
+    clock.jump(MISSED_MARGIN)
+    expect(missed(Infinity)).to.equal('all')
+    expect(missed(0)).to.have.length.within(1, fitting / 2)
+  })
+
+  it('holds nothing of a removal that is larger than all of it', () => {
+    const { clock, log, missed } = start()
+    log.add(announced(keys(...Array.from({ length: 200 }, (_, i) => `${i}`.padEnd(65_535, '.')))))
+    expect(missed(0)).to.equal('all')
+    clock.jump(1)
+    log.add(announced(keys('next')))
+    clock.jump(MISSED_MARGIN)
+    expect(missed(0)).to.deep.equal(['next'])
+  })
+
+  it('says "all" to who was away when the first of what it dropped came, and since: that very moment included', () => {
+    const { clock, log, missed } = start()
+    log.add(announced(many(MAX_LOGGED_REMOVALS)))
+    clock.jump(10)
+    log.add(announced(keys('kept')))
+    clock.jump(MISSED_MARGIN)
+    expect(missed(9)).to.deep.equal(['kept'])
+    expect(missed(10)).to.equal('all')
+    expect(missed(11)).to.equal('all')
+  })
+
+  it('drops half when it is full, so that not every removal moves all the others', () => {
+    const { clock, log, missed } = start()
+    for (let i = 0; i <= MAX_LOGGED_REMOVALS; i++) {
+      log.add(announced(keys(`${i}`)))
+      clock.jump(1)
+    }
+    clock.jump(MISSED_MARGIN)
+    expect(missed(MAX_LOGGED_REMOVALS / 2)).to.have.length(MAX_LOGGED_REMOVALS / 2)
+    expect(missed(MAX_LOGGED_REMOVALS / 2 + 1)).to.equal('all')
+  })
+
+  it('holds nothing that is much older than anybody asks for: who was away for longer is told "all"', () => {
+    const { clock, log, missed } = start()
+    const [old, kept] = [announced(keys('old')), announced(keys('kept'))]
+    log.add(old)
+    clock.jump(REMOVALS_KEPT_FOR / 2)
+    log.add(kept)
+    clock.jump(REMOVALS_KEPT_FOR / 2)
+    log.add(announced(keys('next')))
+    expect(missed(Infinity)).to.deep.equal(['old', 'kept', 'next'])
+    clock.jump(REMOVALS_KEPT_FOR / 5)
+    log.add(announced(keys('last')))
+    expect(missed(Infinity)).to.equal('all')
+    expect(missed(REMOVALS_KEPT_FOR)).to.deep.equal(['kept', 'next', 'last'])
+  })
+})
+
+/** Logs a removal at a time. @returns its ticket */
+function addAt ({ clock, log }: ReturnType<typeof start>, time: number, removal: Removal): number {
+  const logged = announced(removal)
+  clock.jump(time - clock.now())
+  log.add(logged)
+  return logged.ticket
+}
+
+const NOTHING = new Set<number>()
+
+describe('a value from another member', () => {
+  it('is not current if its key was removed in its group, at the given time or later', () => {
+    const node = start()
+    addAt(node, 10, keys('k', 'l'))
+    const isCurrent = (group: string, key: string, since: number): boolean => node.log.isCurrent(group, key, [], since, NOTHING)
+    expect([isCurrent('g', 'k', 9), isCurrent('g', 'l', 10), isCurrent('g', 'k', 11), isCurrent('g', 'm', 0), isCurrent('other', 'k', 0)]).to.deep.equal([false, false, true, true, true])
+  })
+
+  it('is not current if one of its tags was removed, in its group or in all, or its whole group', () => {
+    const node = start()
+    const isCurrent = (group: string, key: string, ...tags: string[]): boolean => node.log.isCurrent(group, key, tags, 0, NOTHING)
+    addAt(node, 10, { kind: 'tag', group: 'g', tag: 'red' })
+    addAt(node, 10, { kind: 'tag', group: '', tag: 'green' })
+    expect([isCurrent('g', 'k', 'blue', 'red'), isCurrent('g', 'k', 'blue'), isCurrent('g', 'red'), isCurrent('other', 'k', 'red'), isCurrent('other', 'k', 'green')]).to.deep.equal([false, true, true, true, false])
+    addAt(node, 20, { kind: 'all', group: 'g' })
+    expect([isCurrent('g', 'k'), isCurrent('other', 'g')]).to.deep.equal([false, true])
+  })
+
+  it('is current if that member had heard of each of its removals: the newest is not enough', () => {
+    const node = start()
+    const tickets = Array.from({ length: 200 }, (_, i) => addAt(node, i, keys('k')))
+    const isCurrent = (heard: number[]): boolean => node.log.isCurrent('g', 'k', [], 0, new Set(heard))
+    expect([isCurrent(tickets), isCurrent(tickets.slice(1)), isCurrent(tickets.slice(0, -1))]).to.deep.equal([true, false, false])
+  })
+
+  it('is checked against the last time that a removal was active', () => {
+    const node = start()
+    const ticket = addAt(node, 10, keys('k'))
+    node.log.touch({ ticket, removal: keys('k') }, 30)
+    expect([30, 31].map(since => node.log.isCurrent('g', 'k', [], since, NOTHING))).to.deep.equal([false, true])
+  })
+
+  it('is not current since a time for which removals were overwritten, or missed', () => {
+    const node = start()
+    const isCurrent = (key: string, since: number): boolean => node.log.isCurrent('g', key, [], since, NOTHING)
+    for (let i = 0; i < MAX_RECENT_REMOVALS + 10; i++) addAt(node, i, keys(`k${i}`))
+    expect([isCurrent('never', 9), isCurrent('never', 10), isCurrent('k10', 10), isCurrent('k10', 11)]).to.deep.equal([false, true, false, true])
+    node.log.markIncomplete()
+    expect([isCurrent('never', node.clock.now()), isCurrent('never', node.clock.now() + 1)]).to.deep.equal([false, true])
+  })
+
+  it('can be checked for ten minutes back, however often the index has wrapped around and grown', () => {
+    const node = start()
+    let time = 0
+    const times = Array.from({ length: 3_000 }, (_, i) => {
+      time += i < 1_000 ? 20_000 : i < 2_000 ? 2_000 : 200
+      addAt(node, time, keys(`k${i}`))
+      expect(node.log.isCompleteSince(time - REMOVALS_KEPT_FOR)).to.equal(true)
+      return time
+    })
+    const since = time - REMOVALS_KEPT_FOR
+    expect(times.map((_, i) => node.log.isCurrent('g', `k${i}`, [], since, NOTHING))).to.deep.equal(times.map(at => at < since))
+    expect(node.log.isCompleteSince(0)).to.equal(false)
+  })
+})
+
+describe('the tickets in the log', () => {
+  it('are listed once each, newest first, from a time and a position on', () => {
+    const node = start()
+    const [first, second] = [addAt(node, 10, keys('k', 'l')), addAt(node, 20, keys('m'))]
+    const { position } = node.log
+    node.log.touch({ ticket: first, removal: keys('k', 'l') })
+    expect([node.log.ticketsSince(0), node.log.ticketsSince(21), node.log.ticketsSince(0, position)]).to.deep.equal([[first, second], [], [first]])
+  })
+
+  it('say what this member did, and with what result', () => {
+    const node = start()
+    const { log } = node
+    const ticket = addAt(node, 0, keys('k'))
+    expect([log.has(ticket), log.partOf(ticket), log.digestOf(ticket)]).to.deep.equal([true, Part.invalidated, undefined])
+    log.setPart(ticket, Part.stored)
+    log.setDigest(ticket, 0)
+    for (let i = 0; i < 200; i++) addAt(node, 0, keys('other'))
+    expect([log.partOf(ticket), log.digestOf(ticket)]).to.deep.equal([Part.stored, 0])
+    expect([log.has(2 ** 52), log.partOf(2 ** 52), log.digestOf(2 ** 52)]).to.deep.equal([false, undefined, undefined])
+  })
+
+  it('say whether a removal of a value came later; for an unknown ticket, that one may have', () => {
+    const node = start()
+    const [earlier, set] = [addAt(node, 1, keys('a')), addAt(node, 1, keys('a', 'b'))]
+    addAt(node, 1, keys('b'))
+    node.log.touch({ ticket: earlier, removal: keys('a') })
+    expect([node.log.isLatest(set, 'g', 'a', []), node.log.isLatest(set, 'g', 'b', []), node.log.isLatest(2 ** 52, 'g', 'c', [])]).to.deep.equal([true, false, false])
+  })
+
+  it('are kept as long as others may report them, but no more than a limit', () => {
+    const node = start()
+    const tickets = Array.from({ length: MAX_TICKETS + 1 }, (_, i) => addAt(node, i < 2 ? 0 : REMOVALS_KEPT_FOR + MISSED_MARGIN, keys('k')))
+    expect([0, 1, MAX_TICKETS].map(i => node.log.has(tickets[i] as number))).to.deep.equal([false, true, true])
+  })
+})
