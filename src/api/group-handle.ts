@@ -1,96 +1,35 @@
-// A group as its users see it: checks their arguments, and passes the work to CacheGroup or the cluster.
+// A group as its users see it: checks their arguments, and passes the work to the read path or the cluster.
 
 import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
-import { GroupNotFoundError, show } from './errors.js'
-import { Cancellation, abortReason, onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { GET, GET_MANY, REMOVE, traced } from '../observability/tracing.js'
+import { Batch, getOne } from '../read/batch.js'
+import { jittered } from '../read/load-run.js'
+import { warnOfForgottenReturn } from '../read/loader-warnings.js'
+import { ageOf, keysOf, locate } from '../read/locate.js'
+import { MISS } from '../store/group-store.js'
+import { Cancellation, abortReason, untilAborted } from '../util/abort-signal.js'
+import { within } from '../util/clock.js'
+import { GroupNotFoundError, show } from './errors.js'
 import {
-  checkKey,
-  durationOption,
-  functionOption,
-  lifetime,
-  lifetimeOption,
-  oneOf,
-  optionsObject,
-  refuse,
-  signalOption,
-  tagOption,
-  tagsOption
+  checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
+  tagOption, tagsOption
 } from './validation.js'
-import { Entry } from '../store/entry.js'
-import { nextRound, untilNextRound, within } from '../util/clock.js'
-import { HOW_OLD, KEYS } from '../rpc/messages/read.js'
-import { Batch } from '../read/batch.js'
-import { warnOfForgottenReturn } from '../read/forgotten-return.js'
-import { jittered } from '../read/local-loader.js'
-import { loadAt } from '../read/other-loaders.js'
-import type { Clock } from '../util/clock.js'
-import type {
-  Claim,
-  GetOptions,
-  GetOrSetOptions,
-  Group,
-  GroupStats,
-  LoadContext,
-  Located,
-  SetOptions,
-  SignalOptions,
-  Member
-} from './types/group.js'
-import type { Age, KeysPage } from '../rpc/messages/read.js'
-import type { Held } from '../read/claims.js'
-import type { Flight, WaitOptions } from '../read/flights.js'
-import type { GetTrace } from '../observability/tracing.js'
-import type { Removal } from '../rpc/wire/removal.js'
+import type { GetTrace, RemoveTrace } from '../observability/tracing.js'
+import type { GetReport, WaitOptions } from '../read/batch.js'
 import type { CacheGroup } from '../read/cache-group.js'
-import type { LoadedAt } from '../read/other-loaders.js'
-import type { Peers } from '../read/peers.js'
+import type { HeldClaim } from '../read/claimant.js'
+import type { Removal } from '../rpc/wire/removal.js'
+import type {
+  Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
+} from './types/group.js'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000
 /** One `setMany` runs at most this many sets at a time. */
 const MAX_SETS = 1_000
 
-/**
- * Once a round of the event loop has taken this many milliseconds, a batch continues or ends in the next round. A long
- * batch, or many in a row, would block this process, and other members would take it for dead.
- */
-const LONG_ROUND = 20
-/**
- * To time a round costs another one. So timing begins at most once in this many milliseconds, and may begin that late
- * in a round.
- */
-const TIMED_EVERY = 5
-
-/** Times the current round of the event loop. */
-class Round {
-  readonly #clock: Clock
-  #since = -Infinity
-  #isTimed = false
-
-  constructor (clock: Clock) {
-    this.#clock = clock
-  }
-
-  /** @returns a promise of the next round, if the current round has taken long */
-  giveWay (): Promise<void> | undefined {
-    const now = this.#clock.now()
-    if (this.#isTimed) return now - this.#since >= LONG_ROUND - TIMED_EVERY ? untilNextRound(this.#clock) : undefined
-    if (now - this.#since < TIMED_EVERY) return undefined
-    this.#since = now
-    this.#isTimed = true
-    void untilNextRound(this.#clock).then(() => { this.#isTimed = false })
-    return undefined
-  }
-}
-
-export interface GroupHandleInit<V> {
-  group: CacheGroup<V>
-  peers: Peers
-  clock: Clock
-  /** From 0 to 1, as Math.random. */
-  random: () => number
+interface GroupEvents {
   /** Called when the user closes the group. */
   onClose?: () => void
   /** Called before the user makes a value without a loader. */
@@ -98,14 +37,12 @@ export interface GroupHandleInit<V> {
 }
 
 export class GroupHandle<V> implements Group<V> {
-  readonly #init: GroupHandleInit<V>
   readonly #group: CacheGroup<V>
-  readonly #round: Round
+  readonly #events: GroupEvents
 
-  constructor (init: GroupHandleInit<V>) {
-    this.#init = init
-    this.#group = init.group
-    this.#round = new Round(init.clock)
+  constructor (group: CacheGroup<V>, events: GroupEvents = {}) {
+    this.#group = group
+    this.#events = events
   }
 
   get name (): string {
@@ -114,90 +51,75 @@ export class GroupHandle<V> implements Group<V> {
 
   // ---- reading ----
 
-  /** Not async: an async function would add half the cost of a look into memory. */
   get (key: string, options?: GetOptions): Promise<V> {
-    if (GET.start.hasSubscribers) return this.#tracedGet(key, options)
+    return GET.start.hasSubscribers ? this.#getReported(key, options, {}) : this.#get(key, options)
+  }
+
+  /** Not async: an async function would add half the cost of a hit. */
+  #get (key: string, options: GetOptions | undefined, report?: GetReport): Promise<V> {
     try {
       checkKey(key)
-      const wait = waitOptions(options)
-      const group = this.#group
-      const now = group.begin()
-      const entry = group.inMemory(key, now)
-      return entry === undefined
-        ? this.#whenLanded(key, group.flightFor(key, now), wait)
-        : Promise.resolve(entry.plain ?? group.decode(key, entry))
+      return getOne(this.#group.reader, key, options === undefined ? undefined : waitOptions(options), report)
     } catch (err) {
-      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
-      return Promise.reject(err)
+      return rejection(err)
     }
   }
 
-  async #whenLanded (key: string, flight: Flight<Entry<V>>, options?: WaitOptions): Promise<V> {
-    return this.#group.decode(key, await flight.wait(options))
-  }
-
-  /** As {@link get}, and publishes a trace. */
-  #tracedGet (key: string, options?: GetOptions): Promise<V> {
+  /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */
+  #getReported (key: string, options: GetOptions | undefined, report: GetReport): Promise<V> {
     const trace: GetTrace = { group: this.name, key }
-    return traced(GET, async () => (await this.#find(key, options, trace)).value, trace)
+    return traced(GET, () => {
+      const getting = this.#get(key, options, report)
+      if (report.from !== undefined) trace.from = report.from
+      return getting
+    }, trace)
   }
 
-  async #find (
-    key: string,
-    options: GetOptions | undefined,
-    trace: Pick<GetTrace, 'from'>
-  ): Promise<{ value: V; entry: Entry<V> }> {
-    checkKey(key)
-    const wait = waitOptions(options)
-    const group = this.#group
-    const now = group.begin()
-    let entry = group.inMemory(key, now)
-    if (entry !== undefined) {
-      trace.from = entry.lease === undefined ? 'main' : 'hot'
-    } else {
-      const flight = group.flightFor(key, now)
-      trace.from = flight.waiters === 0 ? 'begun' : 'joined'
-      entry = await flight.wait(wait)
+  getMany (keys: readonly string[], options?: GetOptions): Promise<V[]> {
+    return traced(GET_MANY, () => this.#getMany<V>(keys, options, 'values'), { group: this.name, keys })
+  }
+
+  getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V>>> {
+    return traced(GET_MANY, () => this.#getMany(keys, options, 'outcomes'), { group: this.name, keys })
+  }
+
+  #getMany<T> (keys: readonly string[], options: GetOptions | undefined, yields: 'values' | 'outcomes'): Promise<T[]> {
+    const { reader, settings, clock } = this.#group
+    try {
+      checkKeys(keys)
+      const wait = waitOptions(options)
+      const all = [...keys]
+      // with `clone`, readers may change values, so each occurrence of a key gets its own
+      const distinct = settings.clone === false ? [...new Set(all)] : all
+      const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
+      if (distinct.length === all.length) return getting
+      return getting.then(results => {
+        const byKey = new Map(distinct.map((key, i) => [key, results[i]]))
+        return all.map(key => byKey.get(key) as T)
+      })
+    } catch (err) {
+      return rejection(err)
     }
-    return { value: group.decode(key, entry), entry }
-  }
-
-  async getMany (keys: readonly string[], options?: GetOptions): Promise<V[]> {
-    return (await this.#getAll(keys, options, true)).values
-  }
-
-  async getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V>>> {
-    return (await this.#getAll(keys, options, false)).outcomes
-  }
-
-  #getAll (keys: readonly string[], options: GetOptions | undefined, endsAtFailure: boolean): Promise<Batch<V>> {
-    const get = (): Promise<Batch<V>> => this.#getEach(keys, options, endsAtFailure)
-    return GET_MANY.start.hasSubscribers ? traced(GET_MANY, get, { group: this.name, keys }) : get()
   }
 
   async getEntry (key: string, options?: GetOptions): Promise<{ value: V, age: number, ttl: number | undefined }> {
     checkKey(key)
-    const { clock } = this.#init
+    const group = this.#group
+    const { clock } = group
     const begunAt = clock.now()
-    const trace: GetTrace = { group: this.name, key }
-    // ask for the age first. Else: 1. an old value is answered; 2. the owner renews it; 3. the owner reports the age of
-    // the new value
-    const before = this.#group.mayAnswerOld ? this.#ageOf(key) : undefined
-    const { value, entry } = await (GET.start.hasSubscribers
-      ? traced(GET, () => this.#find(key, options, trace), trace)
-      : this.#find(key, options, trace))
+    // ask for the age first. Else: 1. a stale value is answered; 2. the owner renews it; 3. the owner reports the age
+    // of the new value
+    const before = group.mayAnswerStale ? ageOf(group, key) : undefined
+    const report: GetReport = {}
+    const value = await this.#getReported(key, options, report)
     const foundAt = clock.now()
-    const isFresh = entry.isFresh(foundAt)
+    const isFresh = report.found !== 'stale'
     // the value has arrived, so wait only briefly for an owner that hangs
-    const patience = Math.min(
-      AGE_PATIENCE,
-      begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
-    )
-    const known = await untilAborted(
-      options?.signal,
-      within(clock, Math.max(0, patience), isFresh ? this.#ageOf(key) : Promise.resolve(before), () => undefined)
-    )
-    // a value of unknown age counts as old
+    const left = begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
+    const asking = isFresh ? ageOf(group, key) : Promise.resolve(before)
+    const patience = Math.max(0, Math.min(AGE_PATIENCE, left))
+    const known = await untilAborted(options?.signal, within(clock, patience, asking, () => undefined))
+    // a value of unknown age counts as stale
     const ttl = isFresh ? known?.ttl ?? 0 : 0
     return { value, age: Math.max(known?.age ?? 0, clock.now() - foundAt), ttl: ttl === Infinity ? undefined : ttl }
   }
@@ -205,65 +127,17 @@ export class GroupHandle<V> implements Group<V> {
   async has (key: string): Promise<boolean> {
     checkKey(key)
     this.#group.checkOpen()
-    const known = await this.#ageOf(key)
+    const known = await ageOf(this.#group, key)
     if (known !== undefined && known.ttl > 0) return true
-    // the owner may not report a value that exists while the ring changes
-    const { load, loadMany } = this.#group.settings
-    // a get would run the loader, be it that of another member
-    const isLoaded = load !== undefined || loadMany !== undefined || this.#init.peers.loadedUnder(key) !== undefined
-    return !isLoaded && await this.get(key) !== undefined
-  }
-
-  /**
-   * Asks the owner how old a value is and how long it stays fresh, which a copy does not tell. An owner that has gone
-   * gives undefined.
-   */
-  async #ageOf (key: string): Promise<Age | undefined> {
-    const { peers } = this.#init
-    const owner = peers.owner(key) ?? peers.self
-    return owner === peers.self
-      ? this.#group.howOld(key)
-      : peers.network
-        .peer(owner)
-        .call(HOW_OLD, { group: this.name, key })
-        .catch(() => undefined)
+    // the owner may not report a value that exists while the ring changes. But a get would run the loader, if any
+    return !this.#group.isLoaded(key) && await this.get(key) !== undefined
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
     const { prefix = '' } = optionsObject<{ prefix?: string | undefined }>('options', options, ['prefix'])
     if (typeof prefix !== 'string') refuse('prefix', 'a string', prefix)
     this.#group.checkOpen()
-    const { peers } = this.#init
-    /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
-    const strays = new Set<string>()
-    const { members } = peers
-    for (const id of members) {
-      for (let from = 0; ;) {
-        // the caller's loop may never wait for anything either, so yield to the event loop between pages
-        if (from > 0) await new Promise<void>(nextRound)
-        const page =
-          id === peers.self ? this.#group.memory.keysFrom(from, prefix) : await this.#keysOf(id, prefix, from)
-        for (const key of page.keys) {
-          if (peers.owner(key) === id) yield key
-          else strays.add(key)
-        }
-        from = page.next
-        if (from === 0) break
-      }
-    }
-    // an owner that has joined meanwhile was not asked
-    for (const key of strays) if (!members.includes(peers.owner(key) ?? '')) yield key
-  }
-
-  /** Asks a member for a page of its keys. A member that lacks the group or has left lists none. */
-  async #keysOf (id: string, prefix: string, from: number): Promise<KeysPage> {
-    const { peers } = this.#init
-    try {
-      return await peers.network.peer(id).call(KEYS, { group: this.name, prefix, from })
-    } catch (err) {
-      if (err instanceof GroupNotFoundError || !peers.members.includes(id)) return { keys: [], next: 0 }
-      throw err
-    }
+    yield * keysOf(this.#group, prefix)
   }
 
   async getOrSet (
@@ -275,25 +149,24 @@ export class GroupHandle<V> implements Group<V> {
     functionOption('load', load)
     const wait = waitOptions(options, ['ttl', 'tags'])
     const group = this.#group
-    const now = group.begin()
-    const entry = group.inMemory(key, now)
-    if (entry?.isFresh(now) === true) return group.decode(key, entry)
-    this.#init.onMake?.()
-    const said = {
+    const cached = group.reader.lookUp(key, group.clock.now(), group.counts)
+    if (cached !== MISS && group.memory.hit !== 'stale') return cached
+    this.#events.onMake?.()
+    const valueOptions = {
       ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl),
       tags: tagsOption('tags', options?.tags, Infinity)
     }
-    if (entry !== undefined) {
-      group.renew(key, load, said)
-      return group.decode(key, entry)
+    if (cached !== MISS) {
+      group.claimant.renew(key, load, valueOptions)
+      return cached
     }
     const caller = new Cancellation()
     try {
-      const value = group.decode(key, await this.#patiently(group.getOrMake(key, load, said, caller), wait))
+      const value = await this.#patiently(group.claimant.getOrMake(key, load, valueOptions, caller), wait)
       if (value === undefined) warnOfForgottenReturn(this.name, load)
       return value
     } catch (err) {
-      group.givenUp(err as Error)
+      group.times.givenUp(err as Error, 1, group.clock.now())
       // a caller that has stopped waiting makes no value, unless its `load` has begun
       caller.abort(err as Error)
       throw err
@@ -304,66 +177,62 @@ export class GroupHandle<V> implements Group<V> {
     checkKey(key)
     const wait = waitOptions(options)
     const group = this.#group
-    group.begin()
-    this.#init.onMake?.()
-    const claiming = group.claim(key)
+    group.checkOpen()
+    group.counts.gets++
+    this.#events.onMake?.()
+    const claiming = group.claimant.claim(key)
     try {
       const claimed = await this.#patiently(claiming, wait)
-      return claimed instanceof Entry ? { value: group.decode(key, claimed) } : this.#claimOf(key, claimed)
+      return 'value' in claimed ? claimed : this.#claimOf(key, claimed)
     } catch (err) {
       // the caller has stopped waiting and will make no value, so release a claim that arrives late
-      claiming.then(late => late instanceof Entry ? undefined : group.claims.end(late), () => {})
+      claiming.then(late => 'value' in late || group.claimant.end(late), () => {})
       throw err
     }
   }
 
-  #claimOf (key: string, held: Held): Claim<V> {
-    const group = this.#group
+  #claimOf (key: string, held: HeldClaim): Claim<V> {
+    const { claimant, encoder } = this.#group
     let isOver = false
     return {
       set: async (value, options = {}) => {
         checkOptions<SetOptions>(options, ['ttl', 'tags', 'wait', 'signal'])
-        const made = { bytes: group.encoder.encode(key, value), ...this.#said(key, options) }
+        const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options) }
         if (isOver) return false
         isOver = true
-        return untilAborted(options.signal, group.claims.end(held, made))
+        return untilAborted(options.signal, claimant.end(held, made))
       },
       release: () => {
-        if (isOver) return
+        if (!isOver) void claimant.end(held)
         isOver = true
-        void group.claims.end(held)
       }
     }
   }
 
   /** Waits for `work` until this caller's timeout or signal. The work goes on for other callers. */
   #patiently<T> (work: Promise<T>, { signal, timeout }: WaitOptions = {}): Promise<T> {
-    const inTime =
-      timeout === undefined
-        ? work
-        : within(this.#init.clock, timeout, work, () => {
-          throw new TimeoutError(`no value within ${timeout} ms`)
-        })
-    return untilAborted(signal, inTime)
+    const late = (): never => { throw new TimeoutError(`no value within ${timeout} ms`) }
+    return untilAborted(signal, timeout === undefined ? work : within(this.#group.clock, timeout, work, late))
   }
 
-  /** Not part of the API. Adapters that must reach each member use it. See {@link loadAt}. */
-  async loadAt (member: Member, key: string, timeout: number): Promise<LoadedAt<V>> {
+  /**
+   * Not part of the API. Has one member run its loader, whoever owns the key, for adapters that must reach each member.
+   * Nobody keeps the value.
+   *
+   * @throws the loader's error, or the reason why the member could not be asked
+   */
+  async loadAt (member: Member, key: string, timeout: number): Promise<{ readonly value: V } | 'no loader'> {
     checkKey(key)
-    const { group, peers } = this.#init
+    const group = this.#group
     group.checkOpen()
     const caller = new Cancellation()
     try {
-      return await this.#patiently(
-        loadAt(member.peerId.toString(), key, caller, {
-          name: this.name,
-          peers,
-          decode: entry => group.decode(key, entry)
-        }),
-        { timeout }
-      )
+      const loading = group.peers.network.peer(member.peerId.toString()).fetch(this.name, key, 'load', { caller })
+      const found = await this.#patiently(loading, { timeout })
+      return found === undefined ? 'no loader' : { value: group.decode(key, found) }
     } catch (err) {
       caller.abort(err as Error)
+      if (err instanceof GroupNotFoundError) return 'no loader'
       throw err
     }
   }
@@ -373,40 +242,23 @@ export class GroupHandle<V> implements Group<V> {
    * up, or cut off from a member.
    */
   get lapses (): number {
-    const { peers, clock } = this.#init
-    if (peers.isOpen && !peers.fence.isOpen(clock.now())) void peers.fence.resync()
+    const { peers, clock } = this.#group
+    if (peers.members.isOpen) void this.#group.resync(clock.now())
     return peers.fence.lapses
   }
 
   peek (key: string): V | undefined {
     checkKey(key)
-    return this.#group.peek(key)
-  }
-
-  /** Runs a batch, with one timer and one abort listener for all its keys. */
-  async #getEach (keys: readonly string[], options: GetOptions | undefined, endsAtFailure: boolean): Promise<Batch<V>> {
-    checkKeys(keys)
-    const { signal, timeout } = waitOptions(options) ?? {}
-    const { clock } = this.#init
-    const batch = new Batch(this.#group, [...keys], endsAtFailure)
-    const listenNoMore = onAbortOf(signal, () => {
-      batch.abort(abortReason(signal))
-    })
-    const timer =
-      timeout === undefined
-        ? undefined
-        : clock.setTimeout(() => {
-          batch.abort(new TimeoutError(`not all of ${keys.length} values within ${timeout} ms`))
-        }, timeout)
-    try {
-      batch.begin()
-      await batch.settled
-      await this.#round.giveWay()
-      return batch
-    } finally {
-      listenNoMore()
-      clock.clearTimeout(timer)
-    }
+    const group = this.#group
+    const { memory } = group
+    const now = group.clock.now()
+    const entry = memory.peek(key, now, 'servable')
+    if (entry !== undefined) return group.decode(key, entry)
+    // a replica counts while the owner cannot have finished a removal without this member
+    const replica = memory.peek(key, now, 'replica')
+    const { lease } = replica ?? {}
+    const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
+    return replica !== undefined && isValid ? group.decode(key, replica) : undefined
   }
 
   // ---- changing ----
@@ -414,23 +266,13 @@ export class GroupHandle<V> implements Group<V> {
   async set (key: string, value: V, options: SetOptions = {}): Promise<void> {
     checkKey(key)
     checkOptions<SetOptions>(options, ['ttl', 'tags', 'wait', 'signal'])
-    const { group, peers } = this.#init
-    const { ttl, tags } = this.#said(key, options)
+    const { name: group, encoder, peers } = this.#group
+    const { ttl, tags } = this.#valueOptions(key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
-    this.#init.onMake?.()
-    const replacement = {
-      group: this.name,
-      key,
-      bytes: group.encoder.encode(key, value),
-      ttl,
-      tags,
-      format: group.encoder.format
-    }
-    const run = (): Promise<void> => peers.set(replacement, wait, options.signal)
-    await this.#change(() =>
-      REMOVE.start.hasSubscribers ? traced(REMOVE, run, { group: this.name, kind: 'set', keys: [key] }) : run()
-    )
+    this.#events.onMake?.()
+    const replacement = { group, key, bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
+    await this.#change({ group, kind: 'set', keys: [key] }, () => peers.removals.set(replacement, wait, options.signal))
   }
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
@@ -452,7 +294,7 @@ export class GroupHandle<V> implements Group<V> {
     const setSome = async (): Promise<void> => {
       for (const [key, value] of left) {
         await this.set(key, value, options).catch((err: unknown) => failures.set(key, err))
-        await this.#round.giveWay()
+        await this.#group.round.giveWay(this.#group.clock.now())
       }
     }
     await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
@@ -460,9 +302,9 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Takes the ttl and tags of a value that is set from the options. */
-  #said (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number; tags: string[] } {
+  #valueOptions (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number; tags: string[] } {
     return {
-      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#init.random),
+      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random),
       tags: tagsOption('tags', tags)
     }
   }
@@ -495,18 +337,17 @@ export class GroupHandle<V> implements Group<V> {
     await this.#remove({ kind: 'all', group: this.name }, options)
   }
 
-  async #remove (removal: Removal, options: SignalOptions = {}): Promise<void> {
+  #remove (removal: Removal, options: SignalOptions = {}): Promise<void> {
     checkOptions<SignalOptions>(options, ['signal'])
     this.#group.checkOpen()
-    const run = (): Promise<void> => this.#init.peers.remove(removal, options.signal)
-    await this.#change(() => REMOVE.start.hasSubscribers ? traced(REMOVE, run, { ...removal }) : run())
+    return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options.signal))
   }
 
   /** Counts `work` as a pending change, which keeps the process running until the work is done. */
-  async #change (work: () => Promise<void>): Promise<void> {
+  async #change (trace: RemoveTrace, work: () => Promise<void>): Promise<void> {
     this.#group.changing++
     try {
-      await work()
+      await traced(REMOVE, work, trace)
     } finally {
       this.#group.changing--
     }
@@ -514,28 +355,28 @@ export class GroupHandle<V> implements Group<V> {
 
   async close (): Promise<void> {
     this.#group.end()
-    this.#init.onClose?.()
+    this.#events.onClose?.()
   }
 
   // ---- looking ----
 
   owner (key: string): Member {
     checkKey(key)
-    const { peers } = this.#init
-    return peers.member(peers.owner(key) ?? peers.self)
+    const { peers, ring } = this.#group
+    return this.#group.member(ring.owner(key) ?? peers.self)
   }
 
   async locate (key: string, options?: GetOptions): Promise<Located> {
     checkKey(key)
     const { signal, timeout } = waitOptions(options) ?? {}
-    return untilAborted(signal, this.#group.locate(key, timeout))
+    this.#group.checkOpen()
+    return untilAborted(signal, locate(this.#group, key, timeout))
   }
 
   successor (key: string): Member | undefined {
     checkKey(key)
-    const { peers } = this.#init
-    const successor = peers.successor(key)
-    return successor === undefined ? undefined : peers.member(successor)
+    const [, successor] = this.#group.ring.owners(key, 2)
+    return successor === undefined ? undefined : this.#group.member(successor)
   }
 
   stats (): GroupStats {
@@ -569,4 +410,9 @@ function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetO
 
 function checkKeys (keys: unknown): asserts keys is readonly unknown[] {
   if (!Array.isArray(keys)) refuse('keys', 'an array of strings', keys)
+}
+
+/** Fails as an async function would. */
+async function rejection (err: unknown): Promise<never> {
+  throw err
 }

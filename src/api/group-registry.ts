@@ -2,6 +2,7 @@
 
 import { TermsWatch } from '../cluster/terms-watch.js'
 import { storeSettings } from '../cluster/store-groups.js'
+import { Usage } from '../observability/usage/usage.js'
 import { CacheGroup } from '../read/cache-group.js'
 import { groupSettings } from '../read/settings.js'
 import { systemClock } from '../util/clock.js'
@@ -9,7 +10,7 @@ import { SIDE_DOOR_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from './errors.js'
 import { GroupHandle } from './group-handle.js'
 import { nameOption } from './validation.js'
-import { RingPeers } from '../cluster/ring-peers.js'
+import { peersOf } from '../cluster/ring-peers.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Groups } from '../cluster/store-groups.js'
 import type { Monitor } from '../observability/monitor.js'
@@ -85,18 +86,15 @@ export class GroupRegistry {
   /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
   #create<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
     const { groups, memory, cluster, monitor, folder, log } = this.#node
-    const group = new CacheGroup<V>({
+    const group = new CacheGroup(name, settings, peersOf(cluster.core, name), {
       cluster: this.#node.settings.cluster,
-      name,
-      settings,
-      peers: new RingPeers(cluster.core, name),
       clock: systemClock,
       random: Math.random,
       log,
       observer: monitor.metrics,
       memory,
-      onOld: monitor.staleReporter(name),
-      ...(SIDE_DOOR_GROUPS.includes(name) ? {} : { usage: monitor.figures.usage })
+      onStale: monitor.staleReporter(name),
+      usage: SIDE_DOOR_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })
     group.isOnlyNamed = isOnlyNamed
     groups.set(name, group as CacheGroup<unknown>)
@@ -125,11 +123,7 @@ export class GroupRegistry {
 
   #handleOf<V> (group: CacheGroup<V>): Group<V> {
     const { groups, memory, cluster } = this.#node
-    return new GroupHandle<V>({
-      group,
-      peers: new RingPeers(cluster.core, group.name),
-      clock: systemClock,
-      random: Math.random,
+    return new GroupHandle(group, {
       onClose: () => {
         if (groups.get(group.name) !== group as unknown) return
         groups.delete(group.name)

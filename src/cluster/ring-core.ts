@@ -7,7 +7,7 @@ import { Answerers } from '../rpc/answerers.js'
 import { Network } from '../rpc/network.js'
 import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
 import { areClientOnly, isLegacy } from './membership/member-record.js'
-import { handleReads, servePerKey } from '../read/handlers.js'
+import { handleReads } from '../read/handlers.js'
 import { handleTransfers } from '../transfer/handlers.js'
 import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './name-check.js'
@@ -98,7 +98,7 @@ export class RingCore {
     const answerers = new Answerers(request => {
       const group = this.#group(request.group)
       view.askedBy(request.peer, request.group)
-      servePerKey(group, request)
+      return group.serve(request)
     })
     this.network = new Network({
       ...init.network,

@@ -3,6 +3,7 @@
 // ten minutes of them, for a page that is opened after an incident.
 
 import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
+import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
 import { Usage } from './usage/usage.js'
 import { Day } from './day.js'
 import { MemberEvents } from './member-events.js'
@@ -128,7 +129,7 @@ export class NodeFigures {
       hottest: this.usage.keys
         .top(MAX_HOTTEST)
         .map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
-      held: keys.map(({ group, key }) => groups.get(group)?.held(key)),
+      held: keys.map(({ group, key }) => heldOf(groups.get(group), key)),
       past: past ? this.#notes.map(({ at, ...note }) => ({ ...note, ago: now - at })) : [],
       ...(news
         ? {
@@ -151,14 +152,14 @@ export class NodeFigures {
   #groups (): GroupFigures[] {
     const now = this.#init.clock.now()
     return this.#shown.map(group => {
-      const figures = group.figures()
+      const figures = figuresOf(group)
       return { ...figures, ...this.#recentOf(group).until(now, figures) }
     })
   }
 
   #holdings (): GroupHoldings[] {
     const largest = this.#shown.sort((a, b) => b.stats().bytes - a.stats().bytes)
-    return largest.slice(0, MAX_HOLDING).map(group => group.holdings())
+    return largest.slice(0, MAX_HOLDING).map(holdingsOf)
   }
 
   /** The application's groups, without those of the HTTP server. */
@@ -178,14 +179,14 @@ export class NodeFigures {
    */
   #beat (due: number): void {
     if (this.#init.clock.now() - due < STANDSTILL) return
-    for (const group of this.#init.groups.values()) group.resumed()
+    for (const group of this.#init.groups.values()) group.times.outage.resumed(group.clock.now())
   }
 
   /** Notes the counters every RECENT_INTERVAL, as baselines for the figures of the last half minute. */
   #look (): void {
     const { clock, groups, onGroups } = this.#init
     onGroups?.(this.#groups())
-    for (const group of groups.values()) this.#recentOf(group).note(clock.now(), group.figures())
+    for (const group of groups.values()) this.#recentOf(group).note(clock.now(), figuresOf(group))
     this.#lookedAt = clock.now()
     this.#slow.push(this.usage.waits.slow)
     if (this.#slow.length > HALF_A_MINUTE / RECENT_INTERVAL) this.#slow.shift()
@@ -200,7 +201,7 @@ export class NodeFigures {
     const { clock, memory } = this.#init
     const sum = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0, unreached: 0 }
     for (const group of this.#shown) {
-      const { gets, mainHits, hotHits, loads, loadErrors, peerErrors, unreached } = group.figures()
+      const { gets, mainHits, hotHits, loads, loadErrors, peerErrors, unreached } = figuresOf(group)
       sum.gets += gets
       sum.hits += mainHits + hotHits
       sum.loads += loads

@@ -11,7 +11,7 @@ import type { Member } from '../api/types/group.js'
 import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { CacheGroup } from '../read/cache-group.js'
-import type { OldAnswers } from '../read/source.js'
+import type { StaleAnswers } from '../read/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { Logger, Metrics } from '@libp2p/interface'
@@ -89,11 +89,11 @@ export class Monitor {
   }
 
   /** Returns the callback by which a group reports that it serves stale values, or (undefined) fresh ones again. */
-  staleReporter (group: string): (outage: OldAnswers | undefined) => void {
-    let last: OldAnswers | undefined
+  staleReporter (group: string): (outage: StaleAnswers | undefined) => void {
+    let last: StaleAnswers | undefined
     let warnedAt = -Infinity
     return outage => {
-      const { since, reason } = (outage ?? last) as OldAnswers
+      const { since, reason } = (outage ?? last) as StaleAnswers
       const isOver = outage === undefined
       last = outage
       this.#node.cache.safeDispatchEvent('group:old', { detail: { group, since: new Date(since), reason, isOver } })

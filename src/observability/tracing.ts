@@ -94,13 +94,13 @@ export const WITHIN = Symbol.for('groupcache: within')
 
 export interface Within { [WITHIN]?: <R>(work: () => R) => R }
 
-/** Runs `work`, and publishes its start and end on a channel. */
+/** Runs `work`, and publishes its start and end if the channel has subscribers. */
 export function traced<T extends object, R> (
   channel: TraceChannels<T>,
   work: () => Promise<R>,
   trace: T & Within
 ): Promise<R> {
-  return channel.tracePromise(() => trace[WITHIN]?.(work) ?? work(), trace)
+  return channel.start.hasSubscribers ? channel.tracePromise(() => trace[WITHIN]?.(work) ?? work(), trace) : work()
 }
 
 /**

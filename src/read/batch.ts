@@ -1,340 +1,256 @@
-// A batch gets many keys with one promise, and asks each owner in one request for the values that it has in memory. The
-// other keys become single gets. Many of those begin in one tick, so that the keys of one owner travel together. A
-// batch runs no more gets at a time than members work on, so a long batch is slow instead of being refused.
+// One call of `get` or `getMany`: looks its keys up in memory, and waits for the flights of the others, with one
+// promise, one timer and one abort listener. A batch has no more keys under way than members work on, so a long batch
+// is slow instead of being refused.
 
-import { nextRound } from '../util/clock.js'
-import { MAX_ASKED_UNITS, MAX_BATCH_KEYS } from '../util/constants.js'
+import { TimeoutError } from '@libp2p/interface'
 import { OverloadedError } from '../api/errors.js'
 import { checkKey } from '../api/validation.js'
-import type { Entry } from '../store/entry.js'
-import type { Flight, Listener } from './flights.js'
-import type { CacheGroup, Part } from './cache-group.js'
-import type { Found } from './remote-reads.js'
+import { MISS } from '../store/group-store.js'
+import { abortReason, onAbortOf } from '../util/abort-signal.js'
+import { inNextRound, rightAfter } from '../util/clock.js'
+import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../util/constants.js'
+import { currentLoad } from './cycle-detector.js'
+import { NOTHING } from './flights.js'
+import type { SignalOptions } from '../api/types/group.js'
+import type { GetTrace } from '../observability/tracing.js'
+import type { Timer } from '../util/clock.js'
+import type { Flight, FlightResult } from './flights.js'
+import type { GroupCounts, GroupState } from './group-state.js'
+import type { GroupReader } from './group-reader.js'
 
-export class Batch<V> implements Listener<Entry<V>> {
-  /** Resolves when all keys have an outcome. With `endsAtFailure`, rejects with the first failure. */
-  readonly settled: Promise<void>
-  readonly #group: CacheGroup<V>
+export interface WaitOptions extends SignalOptions {
+  /** Milliseconds. */
+  timeout?: number | undefined
+}
+
+/** Receives the details of a get of one key. */
+export interface GetReport {
+  /** Replaces the group's counters, for a call that was counted before. */
+  readonly counts?: GroupCounts | undefined
+  from?: NonNullable<GetTrace['from']>
+  found?: 'fresh' | 'stale' | 'nothing'
+}
+
+/** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
+export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
+  const { group } = reader
+  const counts = report?.counts ?? group.counts
+  const now = group.clock.now()
+  const value = reader.lookUp(key, now, counts)
+  if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
+  if (report !== undefined) {
+    report.from = group.memory.hit === 'copy' ? 'hot' : 'main'
+    report.found = group.memory.hit === 'stale' ? 'stale' : 'fresh'
+  }
+  return Promise.resolve(value)
+}
+
+export class Batch<V> {
+  readonly #reader: GroupReader<V>
+  readonly #group: GroupState<V>
   readonly #keys: readonly unknown[]
-  readonly #endsAtFailure: boolean
+  readonly #yields: 'value' | 'values' | 'outcomes'
+  readonly #report: GetReport | undefined
   readonly #values: V[]
-  readonly #failures = new Map<number, unknown>()
-  /** Each pair holds the index of a repeated key and the index of its first occurrence. */
-  readonly #repeated: Array<readonly [number, number]> = []
-  /** Holds, at a key's index, the flight or part that the batch is waiting for. */
-  readonly #flights: Array<Pick<Flight<Entry<V>>, 'leave'> | undefined>
-  /** Maps an owner to the keys collected for it. `#beginSome` sends them after its loop. */
-  readonly #parts = new Map<string, PartOfBatch<V>>()
-  readonly #resolve: () => void
-  readonly #reject: (err: unknown) => void
-  #left: number
-  /** Indexes of the keys that have not begun, the next key last. */
-  #waiting: number[] = []
+  #failures: Map<number, unknown> | undefined
+  /** Holds, at a key's index, the flight that the batch is waiting for. */
+  readonly #flights: Array<Flight | undefined>
+  /** The index of the first key that has not begun, and those of keys that were refused for overload. */
+  #next = 0
+  readonly #refused: number[] = []
   #underWay = 0
-  /** Limits the keys under way at a time. It shrinks when a get is refused for overload. */
-  #most = MAX_BATCH_KEYS
+  /** Limits the keys under way at a time. It shrinks when a key is refused for overload. */
+  #window = MAX_BATCH_KEYS
+  /** Keys are beginning, or will in the next round of the event loop. */
   #isBeginning = false
-  /** The batch asks its group once for all keys that begin together. */
-  #mayAskMany: boolean | undefined
-  /**
-   * How many more keys may begin before the batch yields to the event loop. Hits in memory end at once, and so may
-   * loads.
-   */
-  #mayBegin = MAX_BATCH_KEYS
-  /** The batch has failed or was aborted: nobody waits for the remaining keys. */
   #isOver = false
+  /** When the batch began, and for how many keys it has started a flight. */
+  #begunAt = 0
+  #started = 0
+  #timer: Timer | undefined
+  #stopListening: (() => void) | undefined
+  #resolve!: (result: unknown) => void
+  #reject!: (err: unknown) => void
 
-  /** @param endsAtFailure - the first key that fails rejects the whole batch */
-  constructor (group: CacheGroup<V>, keys: readonly unknown[], endsAtFailure: boolean) {
-    this.#group = group
+  /**
+   * @param keys - an invalid key fails like any other key
+   * @param yields - 'value': of the only key, which the caller has not found in memory; 'values': all of them, or else
+   * the first failure; 'outcomes': as Promise.allSettled()
+   */
+  constructor (
+    reader: GroupReader<V>,
+    keys: readonly unknown[],
+    yields: 'value' | 'values' | 'outcomes',
+    report?: GetReport
+  ) {
+    this.#reader = reader
+    this.#group = reader.group
     this.#keys = keys
-    this.#endsAtFailure = endsAtFailure
-    this.#left = keys.length
+    this.#yields = yields
+    this.#report = report
     this.#values = new Array<V>(keys.length)
     this.#flights = new Array<undefined>(keys.length)
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    this.settled = promise
-    this.#resolve = resolve
-    this.#reject = reject
   }
 
-  /** Starts the batch; call it once. An invalid key fails like any other key. */
-  begin (): void {
-    if (this.#left === 0) this.#resolve()
-    // a Set takes half the time of the Map in #findRepeated(). With `clone`, readers may change values, so each
-    // occurrence of a key gets its own
-    const isEachOnce = this.#group.settings.clone !== false || new Set(this.#keys).size === this.#keys.length
-    if (isEachOnce) this.#waiting = countdown(this.#keys.length)
-    else this.#waiting = this.#findRepeated().reverse()
-    this.#left = this.#waiting.length
-    this.#beginSome()
+  /** Call this once. @param asked - how many keys the caller has passed, repeated ones included */
+  run (options: WaitOptions | undefined, now: number, asked = 1): Promise<unknown> {
+    const promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
+    this.#begunAt = now
+    this.#begin(now)
+    if (this.#isOver || options === undefined) return promise
+    const { signal, timeout } = options
+    this.#stopListening = onAbortOf(signal, () => { this.#abort(abortReason(signal)) })
+    if (timeout === undefined) return promise
+    this.#timer = this.#group.clock.setTimeout(() => {
+      const what = this.#yields === 'value' ? 'no value' : `not all of ${asked} values`
+      this.#abort(new TimeoutError(`${what} within ${timeout} ms`))
+    }, timeout)
+    return promise
   }
 
-  /** @returns the index of each key's first occurrence */
-  #findRepeated (): number[] {
-    const firsts = new Map<unknown, number>()
-    // not forEach(): it skips the holes of a sparse array, which must fail as invalid keys
-    for (let i = 0; i < this.#keys.length; i++) {
-      const key = this.#keys[i]
-      const first = firsts.get(key)
-      if (first === undefined) firsts.set(key, i)
-      else this.#repeated.push([i, first])
-    }
-    return [...firsts.values()]
-  }
-
-  /**
-   * Begins keys up to the limit, once at most half of the limit is under way. Keys begun a few at a time would each
-   * cost a request.
-   */
-  #beginSome (): void {
-    if (this.#isBeginning || this.#mayBegin === 0 || !this.#hasRoom) return
+  /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
+  #begin (now: number): void {
+    const counts = this.#report?.counts ?? this.#group.counts
+    const missing: number[] = []
     this.#isBeginning = true
-    this.#mayAskMany = undefined
-    /** One {@link Clock.now} serves all keys that begin here. */
-    let now: number | undefined
-    for (; this.#underWay < this.#most && this.#mayBegin > 0; this.#mayBegin--) {
-      const index = this.#waiting.pop()
+    for (let left = MAX_BATCH_KEYS; left > 0 && this.#underWay < this.#window && !this.#isOver; left--) {
+      const index = this.#refused.pop() ?? (this.#next < this.#keys.length ? this.#next++ : undefined)
       if (index === undefined) break
-      this.#underWay++
       try {
         const key = this.#keys[index]
         checkKey(key)
-        now = now === undefined ? this.#group.begin() : this.#group.beginAnother(now)
-        this.#get(index, key, now)
+        const value = this.#yields === 'value' ? MISS : this.#reader.lookUp(key, now, counts)
+        if (value === MISS) {
+          missing.push(index)
+          this.#underWay++
+        } else this.#values[index] = value
       } catch (err) {
         this.#fail(index, err)
       }
     }
-    for (const part of this.#parts.values()) part.ask()
-    this.#parts.clear()
+    if (missing.length > 0) this.#fetch(missing, now, counts)
     this.#isBeginning = false
-    // keys that were refused at once have made room, and there may be no running get whose end would begin the next
-    // keys
-    if (this.#mayBegin > 0 && !this.#hasRoom) return
-    this.#mayBegin = 0
-    nextRound(() => {
-      this.#mayBegin = MAX_BATCH_KEYS
-      this.#beginSome()
-    })
+    this.#goOn()
   }
 
-  /** Whether keys wait to begin, and at most half of the limit is under way. */
-  get #hasRoom (): boolean {
-    return this.#waiting.length > 0 && this.#underWay <= this.#most / 2
-  }
-
-  #get (index: number, key: string, now: number): void {
+  /** Joins the flight of each missing key, or starts one. The new flights leave together. */
+  #fetch (missing: readonly number[], now: number, counts: GroupCounts): void {
     const group = this.#group
-    const entry = group.inMemory(key, now)
-    if (entry !== undefined) {
-      this.#land(index, entry)
-      return
-    }
-    this.#mayAskMany ??= group.mayAskMany(now)
-    const owner = this.#mayAskMany ? group.ownerToAsk(key) : undefined
-    if (owner === undefined) {
-      this.#getAlone(index, key, now)
-      return
-    }
-    let part = this.#parts.get(owner)
-    if (part?.hasRoomFor(key) === false) {
-      part.ask()
-      part = undefined
-    }
-    if (part === undefined) this.#parts.set(owner, part = new PartOfBatch(group, owner, this.#partEvents))
-    part.add(index, key)
-    this.#flights[index] = part
-  }
-
-  #getAlone (index: number, key: string, now: number): void {
-    const flight = this.#group.flightFor(key, now)
-    this.#flights[index] = flight
-    flight.tell(this, index)
-  }
-
-  /** Receives the outcomes of keys that were asked for together. A part skips the keys that the batch has left. */
-  readonly #partEvents: PartEvents<V> = {
-    isWanted: index => this.#flights[index] !== undefined,
-    got: (index, value) => { this.#have(index, value) },
-    failed: (index, err) => { this.#fail(index, err) },
-    getAlone: (index, key, now) => {
+    const { gets, cycles } = group
+    const resyncing = group.resync(now)
+    const load = currentLoad()
+    const started: Flight[] = []
+    for (const index of missing) {
+      const key = this.#keys[index] as string
+      // if no member loads the group, a get waits for no load and cannot close a cycle
+      const isNested = load !== undefined && group.isLoaded(key)
       try {
-        this.#getAlone(index, key, now)
+        if (gets.waiting >= MAX_WAITING_GETS) {
+          throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)
+        }
+        if (isNested) cycles.check(load, key)
+      } catch (err) {
+        this.#settle(index, undefined, err)
+        continue
+      }
+      let flight = gets.joinable(key)
+      if (flight === undefined) started.push(flight = gets.start(key))
+      else counts.joined++
+      this.#flights[index] = flight
+      flight.join((result, err) => { if (this.#flights[index] !== undefined) this.#settle(index, result, err) })
+      if (isNested) cycles.follow(load, flight)
+    }
+    if (this.#report !== undefined) this.#report.from = started.length === 0 ? 'joined' : 'begun'
+    this.#started += started.length
+    // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
+    if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
+    if (resyncing === undefined) this.#reader.fetch(started, counts)
+    else void resyncing.then(() => { this.#reader.fetch(this.#reader.stillMissing(started), counts) })
+  }
+
+  #settle (index: number, result: FlightResult | undefined, err?: unknown): void {
+    this.#flights[index] = undefined
+    this.#underWay--
+    if (this.#isOver) return
+    if (result !== undefined) {
+      if (this.#window < MAX_BATCH_KEYS) this.#window++
+      if (this.#report !== undefined) {
+        this.#report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
+      }
+      try {
+        this.#values[index] = this.#group.decode(this.#keys[index] as string, result)
       } catch (err) {
         this.#fail(index, err)
       }
+    } else if (err instanceof OverloadedError && this.#underWay > 0) {
+      // the batch's other keys are work enough: retry this key when some of them have ended
+      this.#window = Math.min(this.#window, this.#underWay)
+      this.#refused.push(index)
+    } else {
+      this.#group.times.failedGets++
+      this.#fail(index, err)
+    }
+    // keys that begin a few at a time would each cost a request
+    if (this.#underWay <= (this.#next < this.#keys.length || this.#refused.length > 0 ? this.#window / 2 : 0)) {
+      this.#goOn()
     }
   }
 
-  /** A flight calls this when it lands, even if the batch has left it. */
-  landed (index: number, entry: Entry<V>): void {
-    if (this.#flights[index] !== undefined) this.#land(index, entry)
+  /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
+  #fail (index: number, err: unknown): void {
+    if (this.#yields === 'outcomes') (this.#failures ??= new Map()).set(index, err)
+    else {
+      this.#end()
+      this.#reject(err)
+    }
   }
 
-  /** As {@link landed}. */
-  failed (index: number, err: unknown): void {
-    if (this.#flights[index] !== undefined) this.#fail(index, err)
+  /** Begins more keys in the next round of the event loop, or ends the batch if all keys have an outcome. */
+  #goOn (): void {
+    if (this.#isBeginning || this.#isOver) return
+    const { clock } = this.#group
+    if (this.#next < this.#keys.length || this.#refused.length > 0) {
+      this.#isBeginning = this.#underWay <= this.#window / 2
+      if (this.#isBeginning) inNextRound(clock, () => { this.#begin(clock.now()) })
+    } else if (this.#underWay === 0) this.#finish()
+  }
+
+  #finish (): void {
+    const now = this.#end()
+    const values = this.#values
+    if (this.#yields === 'value') {
+      this.#resolve(values[0])
+      return
+    }
+    const failures = this.#failures
+    const result = this.#yields === 'values'
+      ? values
+      : Array.from(values, (value, i) =>
+        failures?.has(i) === true ? { status: 'rejected', reason: failures.get(i) } : { status: 'fulfilled', value })
+    this.#resolve(this.#group.round.giveWay(now)?.then(() => result) ?? result)
   }
 
   /** Fails all keys that have no outcome yet, and leaves their flights. */
-  abort (reason: Error): void {
-    if (!this.#isOver && this.#left > 0) this.#group.givenUp(reason, this.#left)
+  #abort (reason: Error): void {
+    const flights = this.#flights
+    const open = [...flights.keys()].filter(i => i >= this.#next || flights[i] !== undefined).concat(this.#refused)
+    this.#group.times.givenUp(reason, open.length, this.#group.clock.now())
+    for (const index of open) if (!this.#isOver) this.#fail(index, reason)
+    if (!this.#isOver) this.#finish()
+    for (const flight of flights) flight?.leave()
+  }
+
+  /** @returns {@link Clock.now} */
+  #end (): number {
+    const { clock, host } = this.#group
+    const now = clock.now()
     this.#isOver = true
-    for (const index of this.#waiting.splice(0)) {
-      this.#underWay++
-      this.#fail(index, reason)
-    }
-    for (const [index, flight] of this.#flights.entries()) {
-      if (flight === undefined) continue
-      this.#fail(index, reason)
-      flight.leave()
-    }
-  }
-
-  #land (index: number, entry: Entry<V>): void {
-    let value: V
-    try {
-      value = this.#group.decode(this.#keys[index] as string, entry)
-    } catch (err) {
-      this.#fail(index, err)
-      return
-    }
-    this.#have(index, value)
-  }
-
-  #have (index: number, value: V): void {
-    this.#values[index] = value
-    if (this.#most < MAX_BATCH_KEYS) this.#most++
-    this.#settle(index)
-  }
-
-  #fail (index: number, err: unknown): void {
-    if (err instanceof OverloadedError && this.#underWay > 1 && !this.#isOver) {
-      // the batch's other keys are work enough: retry this key when some of them have ended
-      this.#flights[index] = undefined
-      this.#most = Math.max(1, Math.min(this.#most, --this.#underWay))
-      this.#waiting.push(index)
-      return
-    }
-    this.#failures.set(index, err)
-    if (this.#endsAtFailure) {
-      this.#isOver = true
-      this.#waiting = []
-      this.#reject(err)
-    }
-    this.#settle(index)
-  }
-
-  #settle (index: number): void {
-    this.#flights[index] = undefined
-    this.#underWay--
-    if (--this.#left > 0) {
-      if (this.#waiting.length > 0) this.#beginSome()
-      return
-    }
-    for (const [again, first] of this.#repeated) {
-      this.#values[again] = this.#values[first] as V
-      if (this.#failures.has(first)) this.#failures.set(again, this.#failures.get(first))
-    }
-    this.#resolve()
-  }
-
-  get values (): V[] {
-    return this.#values
-  }
-
-  get outcomes (): Array<PromiseSettledResult<V>> {
-    return Array.from(this.#values, (value, i) =>
-      this.#failures.has(i) ? { status: 'rejected', reason: this.#failures.get(i) } : { status: 'fulfilled', value }
-    )
-  }
-}
-
-/** The numbers from `count` − 1 down to 0. */
-function countdown (count: number): number[] {
-  const numbers = new Array<number>(count)
-  for (let i = 0; i < count; i++) numbers[i] = count - 1 - i
-  return numbers
-}
-
-interface PartEvents<V> {
-  isWanted: (index: number) => boolean
-  got: (index: number, value: V) => void
-  failed: (index: number, err: unknown) => void
-  getAlone: (index: number, key: string, now: number) => void
-}
-
-/** The keys of one owner. */
-class PartOfBatch<V> implements Part {
-  readonly keys: string[] = []
-  /** The index of each key in the batch. */
-  readonly #indices: number[] = []
-  readonly #group: CacheGroup<V>
-  readonly #owner: string
-  readonly #events: PartEvents<V>
-  #units = 0
-  #hasLeft = false
-
-  constructor (group: CacheGroup<V>, owner: string, events: PartEvents<V>) {
-    this.#group = group
-    this.#owner = owner
-    this.#events = events
-  }
-
-  hasRoomFor (key: string): boolean {
-    return this.#units + key.length <= MAX_ASKED_UNITS
-  }
-
-  add (index: number, key: string): void {
-    this.keys.push(key)
-    this.#indices.push(index)
-    this.#units += key.length
-  }
-
-  ask (): void {
-    // a lone key becomes a single get, as does a key too long to share a request
-    if (this.keys.length === 1) this.#getAlone([0])
-    else this.#group.askMany(this.#owner, this)
-  }
-
-  answered (found: Found<unknown> | undefined): void {
-    const missing: number[] = []
-    for (let i = 0; i < this.keys.length; i++) {
-      const index = this.#indices[i] as number
-      const isThere = found?.next() === true
-      if (!this.#events.isWanted(index)) continue
-      try {
-        if (isThere) this.#events.got(index, found.take(this.keys[i] as string) as V)
-        else missing.push(i)
-      } catch {
-        // a value that cannot be decoded is left to a single get, which loads it
-        missing.push(i)
-      }
-    }
-    this.#getAlone(missing)
-  }
-
-  failed (reason: Error): void {
-    for (const index of this.#indices) if (this.#events.isWanted(index)) this.#events.failed(index, reason)
-  }
-
-  #getAlone (missing: readonly number[]): void {
-    if (missing.length === 0) return
-    let now: number
-    try {
-      now = this.#group.goOn()
-    } catch (err) {
-      this.failed(err as Error)
-      return
-    }
-    for (const i of missing) this.#events.getAlone(this.#indices[i] as number, this.keys[i] as string, now)
-  }
-
-  /** The batch calls this once for each key of the part when it is aborted. */
-  leave (): void {
-    if (this.#hasLeft) return
-    this.#hasLeft = true
-    this.#group.leaveMany(this)
+    this.#stopListening?.()
+    if (this.#timer !== undefined) clock.clearTimeout(this.#timer)
+    if (this.#started > 0) host.usage.waits.add(now - this.#begunAt, this.#started)
+    return now
   }
 }

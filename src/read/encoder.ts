@@ -2,7 +2,8 @@
 
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
-import { CodecError, ValueTooLargeError, show, warningOf } from '../api/errors.js'
+import { CodecError, ValueTooLargeError, show } from '../api/errors.js'
+import { warn } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
 
 /** Groups that were already warned that their loaders return instances of classes. */
@@ -60,10 +61,8 @@ export class Encoder<V> {
   readonly #warn = (what: string): void => {
     if (warned.has(this.#group)) return
     warned.add(this.#group)
-    process.emitWarning(
-      `group ${show(this.#group)}: ${what}. Return plain data from the loader, or give the group a codec that makes instances`,
-      warningOf('GROUPCACHE_CLASS_INSTANCE')
-    )
+    const advice = 'Return plain data from the loader, or give the group a codec that makes instances'
+    warn('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`)
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

@@ -1,434 +1,200 @@
-// Single-flight: a "flight" is one load that all callers of a key share. A group has at most one joinable flight per
-// key.
+// Single-flight: a "flight" is the work on one key that all its callers share. A group has two tables of flights, one
+// for waiting callers and one for loads; see group-state.ts. A removal detaches the flights of its keys: their waiters
+// still get the result, but nobody joins them, and the result is not kept.
 
-import { AbortError, TimeoutError } from '@libp2p/interface'
-import { KeyColumn, KeyIndex } from '../store/slots.js'
-import { abortReason, onAbortOf, Cancellation } from '../util/abort-signal.js'
-import { addTo } from '../util/limits.js'
-import type { Waits } from '../observability/usage/waits.js'
-import type { Clock } from '../util/clock.js'
-import type { SignalOptions } from '../api/types/group.js'
+import { AbortError } from '@libp2p/interface'
+import { Cancellation } from '../util/abort-signal.js'
+import type { Removal } from '../rpc/wire/removal.js'
+import type { Content } from '../store/types.js'
 import type { Abortable } from '../util/abort-signal.js'
 
-export class Flights<T> implements Waiters {
-  /** Number of waiters, over all flights. */
-  waiting = 0
-  /**
-   * Counts each detach, even if it found no flight. A value that was requested without a flight must not be kept if
-   * this has changed since.
-   */
-  changes = 0
-  /** Number of waiters whose flight failed. */
-  disappointed = 0
-  readonly #clock: Clock
-  /** All flights that have not settled, including detached ones. */
-  readonly #flying = new Places<Flight<T>>()
-  /** Maps a key to the place of its joinable flight in `#flying`. */
-  readonly #joinable = new KeyIndex(new KeyColumn())
-  /**
-   * Flights that cannot be joined because a tag was removed while they ran. A result is still kept if it lacks the tag
-   * and no newer flight has started.
-   */
-  readonly #aside = new Map<string, Set<Flight<T>>>()
-  readonly #waits: Pick<Waits, 'add'> | undefined
-  onGivenUp: Waiters['onGivenUp']
-
-  /** @param waits - receives the duration of each flight that has a {@link Flight.timedFrom} */
-  constructor (clock: Clock, waits?: Pick<Waits, 'add'>) {
-    this.#clock = clock
-    this.#waits = waits
-  }
-
-  /** Flights that have not settled. */
-  get size (): number {
-    return this.#flying.size
-  }
-
-  /** The flight for `key` that may still be joined. */
-  get (key: string): Flight<T> | undefined {
-    const place = this.#joinable.find(key)
-    return place === undefined ? undefined : this.#flying.at(place)
-  }
-
-  /** The keys that have a flight whose result may be kept, as they are now. */
-  keys (): string[] {
-    return [...this.#joinable.keys(), ...this.#aside.keys()]
-  }
-
-  /** Starts a flight. It cannot be joined any more once it has settled, was detached, or all its waiters have left. */
-  start (key: string, run: Run<T>): Flight<T> {
-    const flight = new Flight<T>(key, this.#clock, this, this.#onEnd)
-    const place = flight.place = this.#flying.take(flight)
-    // detach older flights: their results must not overwrite the newer one, and no removal would reach them any more
-    const before = this.get(key)
-    if (before !== undefined) before.detached = true
-    this.#detachAside(key)
-    this.#ground(key)
-    this.#joinable.add(key, place)
-    flight.launch(run)
-    return flight
-  }
-
-  /** Takes the flight off `key`: its waiters get their answer, nobody joins it, its result is not kept. */
-  detach (key: string): void {
-    this.changes++
-    const flight = this.get(key)
-    if (flight !== undefined) {
-      flight.detached = true
-      this.#ground(key)
-    }
-    this.#detachAside(key)
-  }
-
-  detachAll (): void {
-    this.changes++
-    for (const key of this.keys()) this.detach(key)
-  }
-
-  /**
-   * As {@link detach} for each flight whose result turns out to have the tag. The tags are not known yet, so no running
-   * flight can be joined.
-   */
-  detachTagged (tag: string): void {
-    this.changes++
-    for (const key of this.#joinable.keys()) {
-      const flight = this.get(key)
-      if (flight === undefined) continue
-      addTo(this.#aside, key, flight)
-      this.#ground(key)
-    }
-    for (const flights of this.#aside.values()) {
-      for (const flight of flights) flight.removeTag(tag)
-    }
-  }
-
-  /** Ends all flights: their waiters are rejected with `reason`, the signals of their loads abort. */
-  abort (reason: Error): void {
-    for (const flight of this.#flying.all()) flight.abort(reason)
-  }
-
-  readonly #onEnd = (flight: Flight<T>): void => {
-    const { place, key } = flight
-    this.#flying.leave(place)
-    if (this.#joinable.has(place)) this.#joinable.delete(place)
-    if (flight.hasFailed) this.disappointed += flight.waiters
-    if (flight.timedFrom !== undefined) this.#waits?.add(this.#clock.now() - flight.timedFrom, 1)
-    if (this.#aside.size > 0) this.#leaveAside(key, flight)
-  }
-
-  /** Makes the key's flight unjoinable, without marking it as detached. */
-  #ground (key: string): void {
-    const place = this.#joinable.find(key)
-    if (place !== undefined) this.#joinable.delete(place)
-  }
-
-  #detachAside (key: string): void {
-    if (this.#aside.size === 0) return
-    for (const flight of this.#aside.get(key) ?? []) flight.detached = true
-    this.#aside.delete(key)
-  }
-
-  #leaveAside (key: string, flight: Flight<T>): void {
-    const aside = this.#aside.get(key)
-    if (aside?.delete(flight) === true && aside.size === 0) this.#aside.delete(key)
-  }
+/** The encoded value that a flight lands with. */
+export interface FlightResult extends Content {
+  /** The loader set a ttl of 0 ms: the value must not be kept, not even as a fallback for a failed load. */
+  isUncacheable?: boolean
+  /** The store's id of the entry, if the value was stored. */
+  id?: number
+  /** The value, if it had to be decoded to check it. The first caller takes it. */
+  decoded?: unknown
 }
 
-export interface WaitOptions extends SignalOptions {
-  /** Milliseconds. */
-  timeout?: number | undefined
-  /**
-   * The caller on whose behalf this waits. When it aborts, the waiter leaves the flight. Nobody listens to the promise
-   * then, so it is not rejected at once.
-   */
-  caller?: Abortable | undefined
+/** The result of a flight that finds no value, in a group without a loader. */
+export const NOTHING: FlightResult = { bytes: new Uint8Array(), ttl: Infinity, tags: [] }
+
+/** Receives a result, or else undefined and an error. It must not throw. */
+export type OnResult = (result: FlightResult | undefined, err?: unknown) => void
+
+/** Turns work that ends with a callback into a promise. */
+export function resultOf (work: (done: OnResult) => void): Promise<FlightResult> {
+  return new Promise((resolve, reject) => {
+    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- passed on as it was thrown
+    work((result, err) => { if (result === undefined) reject(err); else resolve(result) })
+  })
 }
 
-/** Receives the outcomes of several flights, each in the tick in which it settles. `tag` says which flight. */
-export interface Listener<T> {
-  landed (tag: number, value: T): void
-  failed (tag: number, err: unknown): void
-}
-
-/** How many wait for the flights of a group, all of them together. */
-export interface Waiters {
-  waiting: number
-  /** Called when a waiter leaves because of its timeout or its signal. */
-  onGivenUp?: ((reason: Error) => void) | undefined
-}
-
-/**
- * Does a flight's work. It returns a promise, or returns nothing and calls {@link Flight.land} or {@link Flight.fail}
- * itself.
- */
-export type Run<T> = (flight: Flight<T>) => Promise<T> | undefined
-
-/**
- * One load in progress, shared by all who wait for it. A waiter's abort or timeout is its own: it leaves, the flight
- * goes on for the others. When the last waiter has left, the flight is aborted.
- */
-export class Flight<T> implements Abortable {
-  /** The key was removed meanwhile, or nobody waits any more: the result is not kept. */
-  detached = false
+/** A waiter that aborts only leaves. When the last waiter has left, the flight itself is aborted. */
+export class Flight extends Cancellation {
   readonly key: string
-  /** This flight's index in the `Places` of its group. */
-  place = -1
-  /** {@link Clock.now} at which the flight turned to a source other than the key's owner; see read/own-loads.ts. */
-  strayedAt: number | undefined
-  /** The caller that claimed the key makes the value, not the loader; see read/claims.ts. */
-  isClaimed = false
-  /**
-   * Whether the outcome counts in the statistics. False if the get that started the flight was counted before; see
-   * read/cache-group.ts.
-   */
-  isCounted = true
-  /** {@link Clock.now} at which the flight began, if it is timed. */
-  timedFrom: number | undefined
-  /** The owner that could not be asked, if this member loads the value in its place. */
-  inPlaceOf: string | undefined
-  readonly #clock: Clock
-  readonly #onEnd: (flight: Flight<T>) => void
-  readonly #all: Waiters
+  /** The flight's name in its table: the key, or {@link separately} of it. */
+  readonly name: string
+  /** The result is not kept, because the key was removed meanwhile, or removals no longer reach this flight. */
+  isDetached = false
+  isOver = false
   /** Tags that were removed meanwhile: a result that has one is not kept. */
-  #removedTags: Set<string> | undefined
-  /** The first abort callback; further ones are in `#cancellation`. */
-  #whenAborted: ((reason: Error) => void) | undefined
-  #cancellation: Cancellation | undefined
-  #abortedWith: Error | undefined
+  removedTags: Set<string> | undefined
+  /** {@link Clock.now} at which the flight turned to a source other than the key's owner. */
+  strayedAt: number | undefined
+  /** Of a load: the owner that could not be asked, if this member loads the value in its place. */
+  inPlaceOf: string | undefined
+  /** Of a load: it waits for its turn, so the loader has read nothing yet. */
+  isQueued = false
+  /** Of a load: the id of the claim, if a caller makes the value instead of the loader; see claims.ts. */
+  claim = 0
+  readonly #table: Flights
+  #callbacks: OnResult[] | undefined
   #waiters = 0
-  #outcome: { value: T } | { failure: unknown } | undefined
-  /** Created when the first waiter needs a promise. */
-  #shared: PromiseWithResolvers<T> | undefined
-  #listener: Listener<T> | undefined
-  #tag = 0
-  /** The listeners after the first one. */
-  #listeners: Array<{ listener: Listener<T>, tag: number }> | undefined
 
-  /** @param onEnd - called once, when the flight settles or is aborted */
-  constructor (key: string, clock: Clock, all: Waiters, onEnd: (flight: Flight<T>) => void) {
+  constructor (table: Flights, key: string, name: string) {
+    super()
+    this.#table = table
     this.key = key
-    this.#clock = clock
-    this.#all = all
-    this.#onEnd = onEnd
-  }
-
-  whenAborted (callback: (reason: Error) => void): void {
-    if (this.#abortedWith !== undefined) callback(this.#abortedWith)
-    else if (this.#whenAborted === undefined) this.#whenAborted = callback
-    else (this.#cancellation ??= new Cancellation()).whenAborted(callback)
-  }
-
-  /** @throws the reason if the flight was aborted; call this after each slow wait */
-  throwIfAborted (): void {
-    if (this.#abortedWith !== undefined) throw this.#abortedWith
-  }
-
-  removeTag (tag: string): void {
-    this.#removedTags ??= new Set()
-    this.#removedTags.add(tag)
+    this.name = name
   }
 
   /** Whether no removal can have affected this flight. A failure has no tags to check, so any removed tag counts. */
   get isUntouched (): boolean {
-    return !this.detached && this.#removedTags === undefined
+    return !this.isDetached && this.removedTags === undefined
   }
 
   /** Whether a result with these tags may be kept. */
   mayKeep (tags: readonly string[]): boolean {
-    return !this.detached && (this.#removedTags === undefined || !tags.some(tag => this.#removedTags?.has(tag)))
+    return !this.isDetached && (this.removedTags === undefined || !tags.some(tag => this.removedTags?.has(tag)))
   }
 
-  /** Whether the flight has landed or failed. */
-  get isOver (): boolean {
-    return this.#outcome !== undefined
-  }
-
-  get hasFailed (): boolean {
-    return this.#outcome !== undefined && 'failure' in this.#outcome
-  }
-
-  /** How many wait for it. */
-  get waiters (): number {
-    return this.#waiters
-  }
-
-  // ---- the outcome ----
-
-  /** Starts the work. Separate from the constructor, so that the flight is registered before `run` looks for it. */
-  launch (run: Run<T>): void {
-    let work: Promise<T> | undefined
-    try {
-      work = run(this)
-    } catch (err) {
-      this.fail(err)
-    }
-    if (work !== undefined) this.follow(work)
-  }
-
-  /** Settles the flight with the outcome of `work`. */
-  follow (work: Promise<T>): void {
-    work.then(value => { this.land(value) }, (err: unknown) => { this.fail(err) })
-  }
-
-  /** Resolves the flight, unless it has ended. */
-  land (value: T): void {
-    if (this.#outcome !== undefined) return
-    this.#outcome = { value }
-    this.#end()
-    this.#shared?.resolve(value)
-    this.#listener?.landed(this.#tag, value)
-    for (const { listener, tag } of this.#listeners ?? []) listener.landed(tag, value)
-  }
-
-  /** Rejects the flight, unless it has ended. */
-  fail (failure: unknown): void {
-    if (this.#outcome !== undefined) return
-    this.#outcome = { failure }
-    this.#end()
-    if (this.#shared !== undefined) rejectQuietly(this.#shared, failure)
-    this.#listener?.failed(this.#tag, failure)
-    for (const { listener, tag } of this.#listeners ?? []) listener.failed(tag, failure)
-  }
-
-  #end (): void {
-    this.#all.waiting -= this.#waiters
-    this.#onEnd(this)
-  }
-
-  /** Ends the flight for all waiters. A late result is not kept, because removals no longer reach it. */
-  abort (reason: Error): void {
-    this.detached = true
-    if (this.#abortedWith === undefined) {
-      this.#abortedWith = reason
-      this.#whenAborted?.(reason)
-      this.#cancellation?.abort(reason)
-    }
-    this.fail(reason)
-  }
-
-  // ---- waiting for it ----
-
-  /** Waits for the result, for as long as `options` say. */
-  wait (options?: WaitOptions): Promise<T> {
-    this.#arrive()
-    // without a signal or a timeout, the waiter needs no rejection of its own, so no race
-    if (options?.signal !== undefined || options?.timeout !== undefined) return this.#waitOrLeave(options)
-    options?.caller?.whenAborted(() => { this.leave() })
-    return this.#result
-  }
-
-  /** Waits without a promise: calls `listener` when the flight ends, or at once if it has ended. */
-  tell (listener: Listener<T>, tag: number): void {
-    this.#arrive()
-    if (this.#outcome !== undefined) {
-      if ('value' in this.#outcome) listener.landed(tag, this.#outcome.value)
-      else listener.failed(tag, this.#outcome.failure)
-    } else if (this.#listener === undefined) {
-      this.#listener = listener
-      this.#tag = tag
-    } else {
-      (this.#listeners ??= []).push({ listener, tag })
-    }
-  }
-
-  /** Keeps the flight running without a caller. Only `onFailure` hears if it fails. */
-  goOn (onFailure: (err: unknown) => void): void {
-    this.#arrive()
-    this.#result.catch(onFailure)
-  }
-
-  #arrive (): void {
+  /**
+   * Adds a waiter to a flight that is not over. `callback` is called even if the waiter has left.
+   * @param caller - the waiter leaves when this aborts
+   */
+  join (callback: OnResult, caller?: Abortable): void {
+    if (this.#callbacks === undefined) this.#callbacks = [callback]
+    else this.#callbacks.push(callback)
     this.#waiters++
-    if (this.#outcome === undefined) this.#all.waiting++
+    this.#table.waiting++
+    caller?.whenAborted(() => { this.leave() })
   }
 
-  /** Removes one waiter. The last one to leave aborts the flight. */
+  /** As {@link join}, with a promise. */
+  wait (caller?: Abortable): Promise<FlightResult> {
+    return resultOf(done => { this.join(done, caller) })
+  }
+
   leave (): void {
-    this.#waiters--
-    if (this.#outcome !== undefined) return
-    this.#all.waiting--
-    if (this.#waiters === 0) this.abort(new AbortError('nobody waits for the value any more'))
+    if (this.isOver) return
+    this.#table.waiting--
+    if (--this.#waiters === 0) this.abort(new AbortError('nobody waits for the value any more'))
   }
 
-  get #result (): Promise<T> {
-    if (this.#shared === undefined) {
-      const shared = this.#shared = {} as PromiseWithResolvers<T>
-      shared.promise = new Promise<T>((resolve, reject) => {
-        shared.resolve = resolve
-        shared.reject = reject
-      })
-      if (this.#outcome !== undefined) {
-        if ('value' in this.#outcome) shared.resolve(this.#outcome.value)
-        else rejectQuietly(shared, this.#outcome.failure)
-      }
-    }
-    return this.#shared.promise
+  /** Ends the flight with a result or an error, unless it is over. The waiters hear of it in this tick. */
+  settle (result: FlightResult | undefined, err?: unknown): void {
+    if (this.isOver) return
+    this.isOver = this.isDetached = true
+    this.#table.waiting -= this.#waiters
+    this.#table.delete(this)
+    for (const callback of this.#callbacks ?? []) callback(result, err)
   }
 
-  async #waitOrLeave ({ signal, timeout }: WaitOptions): Promise<T> {
-    const left = Promise.withResolvers<never>()
-    let isOver = false
-    const leave = (reason: Error): void => {
-      // its time may run out and its signal abort in the same tick
-      if (isOver) return
-      isOver = true
-      left.reject(reason)
-      if (this.#outcome === undefined) this.#all.onGivenUp?.(reason)
-      this.leave()
-    }
-    const onAbort = (): void => { leave(abortReason(signal)) }
-    const onTimeout = (): void => { leave(new TimeoutError(`no value within ${timeout} ms`)) }
-    const timer = timeout === undefined ? undefined : this.#clock.setTimeout(onTimeout, timeout)
-    const listenNoMore = onAbortOf(signal, onAbort)
-    if (signal?.aborted === true) onAbort()
-    try {
-      // `left` comes first: the last waiter to leave aborts the flight, but must be rejected with its own reason
-      return await Promise.race([left.promise, this.#result])
-    } finally {
-      isOver = true
-      listenNoMore()
-      this.#clock.clearTimeout(timer)
-    }
+  /** Stops the flight's work, and fails its waiters. */
+  override abort (reason: Error): void {
+    this.isDetached = true
+    super.abort(reason)
+    this.settle(undefined, reason)
   }
-}
-
-/** Rejects without an unhandled rejection: each waiter handles its own, and there may be none left. */
-function rejectQuietly<T> ({ promise, reject }: PromiseWithResolvers<T>, failure: unknown): void {
-  promise.catch(() => {})
-  reject(failure)
 }
 
 /**
- * Holds short-lived objects under small, reused indexes. Not a Map or a Set, for the reason given in
- * store/slots.ts: those keep some 7 kB per load until the next full collection.
+ * Names a flight that removals of `key` must reach, but that gets must not join. No key begins with a lone surrogate.
  */
-export class Places<T extends object> {
-  readonly #things: Array<T | undefined> = []
-  readonly #unused: number[] = []
+export function separately (key: string): string {
+  return `\udc00${key}`
+}
 
-  get size (): number {
-    return this.#things.length - this.#unused.length
+/**
+ * A Map with many deletions keeps replacing its hash table, and each abandoned table points to the next one. Once one
+ * of them is in V8's old generation, all later ones follow it there, with all they hold: some 7 kB per load until the
+ * next full collection. So the Map itself is replaced after this many deletions more than it has entries.
+ */
+const RENEW_AFTER = 64
+
+export class Flights {
+  /** The number of waiters, over all flights. */
+  waiting = 0
+  /** The newest flight of each name that is not over. */
+  #newest = new Map<string, Flight>()
+  /** Older flights that are not over. They are all detached. */
+  readonly #superseded = new Set<Flight>()
+  #deletions = 0
+  readonly #mayJoinStrayed: (key: string, strayedAt: number) => boolean
+
+  /** @param mayJoinStrayed - decides for a flight that has a {@link Flight.strayedAt} */
+  constructor (mayJoinStrayed: (key: string, strayedAt: number) => boolean) {
+    this.#mayJoinStrayed = mayJoinStrayed
   }
 
-  /** @returns the place it has until it leaves */
-  take (thing: T): number {
-    const place = this.#unused.pop() ?? this.#things.length
-    this.#things[place] = thing
-    return place
+  /** The flight that a new caller may join. The tags of a result are not known yet, so any removed tag forbids it. */
+  joinable (name: string): Flight | undefined {
+    const flight = this.#newest.get(name)
+    if (flight?.isUntouched !== true) return undefined
+    if (flight.strayedAt === undefined || this.#mayJoinStrayed(flight.key, flight.strayedAt)) return flight
+    flight.isDetached = true
+    return undefined
   }
 
-  at (place: number): T | undefined {
-    return this.#things[place]
+  /** The newest flight of a name, even if it is detached. */
+  newest (name: string): Flight | undefined {
+    return this.#newest.get(name)
   }
 
-  /** Empties a place. */
-  leave (place: number): void {
-    this.#things[place] = undefined
-    this.#unused.push(place)
+  /** The newest flights of all names. */
+  all (): Flight[] {
+    return [...this.#newest.values()]
   }
 
-  /** A snapshot of all objects. */
-  all (): T[] {
-    return this.#things.filter(thing => thing !== undefined)
+  /** Adds a flight. The caller joins it, and then starts its work. */
+  start (key: string, name = key): Flight {
+    const older = this.#newest.get(name)
+    if (older !== undefined) {
+      // its result must not overwrite the newer one, and no removal would reach it any more
+      older.isDetached = true
+      this.#superseded.add(older)
+    }
+    const flight = new Flight(this, key, name)
+    this.#newest.set(name, flight)
+    return flight
+  }
+
+  /** Called by a flight that is over. */
+  delete (flight: Flight): void {
+    if (this.#superseded.size > 0 && this.#superseded.delete(flight)) return
+    this.#newest.delete(flight.name)
+    if (++this.#deletions < RENEW_AFTER + this.#newest.size) return
+    this.#deletions = 0
+    this.#newest = new Map(this.#newest)
+  }
+
+  /** Detaches the flights that a removal concerns; without a removal, all flights. */
+  detach (removal?: Removal): void {
+    if (this.#newest.size === 0) return
+    const flights = removal?.kind === 'keys'
+      ? removal.keys.flatMap(key => [this.#newest.get(key), this.#newest.get(separately(key))])
+      : this.#newest.values()
+    for (const flight of flights) {
+      if (flight === undefined) continue
+      if (removal?.kind === 'tag') (flight.removedTags ??= new Set()).add(removal.tag)
+      else flight.isDetached = true
+    }
+  }
+
+  abort (reason: Error): void {
+    for (const flight of [...this.#superseded, ...this.#newest.values()]) flight.abort(reason)
   }
 }

@@ -20,7 +20,7 @@ import type { MayTake } from '../transfer/take-over-check.js'
 import type { Abortable } from '../util/abort-signal.js'
 import type { MovedAsk, Value } from '../rpc/wire/ask.js'
 import type { Encoder } from './encoder.js'
-import type { FormerOwner, Peers } from './peers.js'
+import type { FormerOwner, PastPeers } from './past-peers.js'
 import type { GroupSettings } from './settings.js'
 import type { Logger } from '@libp2p/interface'
 
@@ -39,7 +39,7 @@ const MOST_NAMED = 100_000
 export interface FormerOwnersInit {
   name: string
   clock: Clock
-  peers: Peers
+  peers: PastPeers
   encoder: Encoder<unknown>
   settings: Pick<GroupSettings<unknown>, 'copies' | 'load' | 'loadMany'>
   log: Logger

@@ -4,11 +4,11 @@ import { MISSED_MARGIN } from '../util/constants.js'
 import type { Entry } from '../store/entry.js'
 import type { GroupMemory } from '../store/group-memory.js'
 import type { Clock } from '../util/clock.js'
-import type { Peers } from './peers.js'
+import type { PastPeers } from './past-peers.js'
 
 export interface SecondCopiesInit<V> {
   cache: GroupMemory<V>
-  peers: Peers
+  peers: PastPeers
   clock: Clock
 }
 

@@ -5,7 +5,7 @@ import { HANDED_OVER_TTL, LEASE, MAX_PAST_RINGS, MISSED_MARGIN, TAKE_OVER_WINDOW
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
 import type { Clock, Timer } from '../util/clock.js'
-import type { FormerOwner } from '../read/peers.js'
+import type { FormerOwner } from '../read/past-peers.js'
 import type { Rings, View } from '../cluster/view.js'
 import type { CacheGroup } from '../read/cache-group.js'
 

@@ -30,12 +30,12 @@ export function abortReason (signal: AbortSignal | undefined): Error {
 export async function untilAborted<T> (signal: AbortSignal | undefined, work: Promise<T>): Promise<T> {
   if (signal === undefined) return work
   const aborted = Promise.withResolvers<never>()
-  const listenNoMore = onAbortOf(signal, () => { aborted.reject(abortReason(signal)) })
+  const stopListening = onAbortOf(signal, () => { aborted.reject(abortReason(signal)) })
   if (signal.aborted) aborted.reject(abortReason(signal))
   try {
     return await Promise.race([work, aborted.promise])
   } finally {
-    listenNoMore()
+    stopListening()
   }
 }
 
@@ -44,7 +44,7 @@ const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
 
 /**
  * Aborts when the first of `signals` does. Replaces AbortSignal.any(), which on Node 20 and 22 does not keep them
- * alive: an AbortSignal.timeout() that nobody else holds is collected before its time, and its waiters wait for ever
+ * alive: an AbortSignal.timeout() that nobody else holds is collected before its time, and its waiters wait forever
  * (nodejs/node#57736).
  */
 export function firstOf (...signals: readonly AbortSignal[]): AbortSignal {
@@ -69,27 +69,22 @@ export interface Abortable {
   whenAborted (callback: (reason: Error) => void): void
 }
 
-/** Why a caller has stopped asking; undefined = it still asks. */
-export function reasonOf (abortable: Abortable): Error | undefined {
-  let reason: Error | undefined
-  abortable.whenAborted(why => { reason = why })
-  return reason
-}
-
 export class Cancellation implements Abortable {
-  #reason: Error | undefined
-  #callbacks: Array<(reason: Error) => void> = []
+  /** Why the caller has stopped asking; undefined = it still asks. */
+  reason: Error | undefined
+  #callbacks: Array<(reason: Error) => void> | undefined
 
   abort (reason: Error): void {
-    if (this.#reason !== undefined) return
-    this.#reason = reason
-    const callbacks = this.#callbacks
-    this.#callbacks = []
+    if (this.reason !== undefined) return
+    this.reason = reason
+    const callbacks = this.#callbacks ?? []
+    this.#callbacks = undefined
     for (const callback of callbacks) callback(reason)
   }
 
   whenAborted (callback: (reason: Error) => void): void {
-    if (this.#reason === undefined) this.#callbacks.push(callback)
-    else callback(this.#reason)
+    if (this.reason !== undefined) callback(this.reason)
+    else if (this.#callbacks === undefined) this.#callbacks = [callback]
+    else this.#callbacks.push(callback)
   }
 }

@@ -1,7 +1,6 @@
 // Which keys share a call of loadMany, and why one of them cannot fail the others.
 
 import { expect } from 'chai'
-import { setImmediate } from 'node:timers/promises'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
@@ -34,7 +33,7 @@ const outcomeOf = (key: string): string => /^\d+$/.test(key) ? `row ${key}` : `i
 describe('a call of loadMany', () => {
   useVirtualTime()
 
-  it('takes keys that come a round of the event loop apart, but does not wait for later ones', async () => {
+  it('takes the single gets of one round of the event loop, but does not wait for later ones', async () => {
     const database = new Database()
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a } = await cluster.group({ loadMany: keys => { database.calls.push(keys); return keys } })
@@ -45,7 +44,7 @@ describe('a call of loadMany', () => {
     const gets = []
     for (const key of keys) {
       gets.push(a.get(key))
-      await setImmediate()
+      await Promise.resolve()
     }
     expect(await duration(Promise.all(gets))).to.equal(0)
     await a.get(late)

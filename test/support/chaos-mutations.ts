@@ -1,8 +1,7 @@
 // What is taken out, or broken, in the workers on purpose, to show that the checks find it. Nothing unless CHAOS_MUTATION names something.
 
-import { CacheGroup } from '../../src/read/cache-group.js'
-import { RemoteReads } from '../../src/read/remote-reads.js'
-import { Flights } from '../../src/read/flights.js'
+import { GroupState } from '../../src/read/group-state.js'
+import { Flight, Flights } from '../../src/read/flights.js'
 import { patch } from './patch.js'
 import { MUTATIONS as SAFEGUARDS } from './sim/mutations.js'
 
@@ -13,16 +12,20 @@ const RARELY = 2_000
 const MORE: ReadonlyArray<{ name: string, apply: () => unknown }> = [
   {
     name: 'a get fails when its owner is unreachable',
-    apply: () => patch(RemoteReads<unknown>, 'mayGoOn', () => err => { throw err as Error })
+    apply: () => patch(Flight, 'settle', original => function (this: Flight, result, err) {
+      // only a flight that has strayed is answered by another member than the owner
+      if (this.strayedAt === undefined) original.call(this, result, err)
+      else original.call(this, undefined, new Error('the owner is unreachable'))
+    })
   },
   {
     name: 'now and then a value is another one',
-    apply: () => patch(CacheGroup<unknown>, 'decode', original => function (this: CacheGroup<unknown>, key, entry) {
+    apply: () => patch(GroupState<unknown>, 'decode', original => function (this: GroupState<unknown>, key, entry) {
       const value = original.call(this, key, entry) as string
       return Math.random() * RARELY < 1 ? `x${value}` : value
     })
   },
-  { name: 'nobody joins a load', apply: () => patch(Flights<unknown>, 'get', () => () => undefined) },
+  { name: 'nobody joins a load', apply: () => patch(Flights, 'joinable', () => () => undefined) },
   { name: 'a timer is left behind', apply: () => setInterval(() => {}, 1_000) },
   { name: 'a rejection is handled by nobody', apply: () => setTimeout(() => { void Promise.reject(new Error('on purpose')) }, 2_000) },
   { name: 'a warning is emitted', apply: () => setTimeout(() => { process.emitWarning('on purpose') }, 2_000) },

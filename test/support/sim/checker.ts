@@ -16,6 +16,7 @@
 //
 // Of what has expired the same holds, but for one thing: it may be answered with as long as nobody takes it for fresh.
 
+import { ageOfOwned } from '../../../src/read/locate.js'
 import { AllBars } from './bars.js'
 import { hasOnlyFrozen, longestBesideFrozen } from './coverage.js'
 import { Coverage } from './coverage.js'
@@ -267,7 +268,7 @@ export class Checker {
         const value = process.group.peek(key)
         if (value === undefined) continue
         // a copy of another member's is never old
-        const isFresh = process.cacheGroup.howOld(key)?.ttl !== 0
+        const isFresh = ageOfOwned(process.cacheGroup, key)?.ttl !== 0
         this.#check(value, key, isFresh ? Math.max(bar, freshBar) : bar, `peek at ${key} at ${process.name} at ${this.now.toFixed(2)}`)
       }
     }

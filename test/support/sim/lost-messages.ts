@@ -25,14 +25,14 @@ export function loseClaimMessages (owner: SimNode, claimant: SimNode, losses: Pa
     breakStreams(owner, claimant)
     return true
   }
-  const group = owner.cacheGroup
-  const [grant, settle] = [group.grant.bind(group), group.settle.bind(group)]
-  group.grant = async (key, holder, ...rest) => {
+  const claims = owner.cacheGroup.claims
+  const [grant, settle] = [claims.grant.bind(claims), claims.settle.bind(claims)]
+  claims.grant = async (key, holder, ...rest) => {
     if (lose('requests', holder)) return 0
     const id = await grant(key, holder, ...rest)
     lose('answers', holder)
     return id
   }
-  group.settle = (id, holder, made) => !lose('results', holder) && settle(id, holder, made)
+  claims.settle = (id, holder, made) => !lose('results', holder) && settle(id, holder, made)
   return left
 }

@@ -5,7 +5,8 @@ import { CacheGroup } from '../../../src/read/cache-group.js'
 import { GroupHandle } from '../../../src/api/group-handle.js'
 import { Membership } from '../../../src/cluster/membership/membership.js'
 import { RingCore } from '../../../src/cluster/ring-core.js'
-import { RingPeers } from '../../../src/cluster/ring-peers.js'
+import { Usage } from '../../../src/observability/usage/usage.js'
+import { peersOf } from '../../../src/cluster/ring-peers.js'
 import { groupSettings } from '../../../src/read/settings.js'
 import { encodeGroups } from '../../../src/cluster/group-terms.js'
 import { valuesOfMember } from '../../../src/transfer/folder/of-member.js'
@@ -99,10 +100,10 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     warn: init.warn
   })
   const addGroup: Member['addGroup'] = (name, options) => {
-    const shared = { peers: new RingPeers(core, name), clock, random }
-    const cacheGroup = new CacheGroup({ ...shared, name, settings: groupSettings(options), log })
+    const host = { cluster: '', clock, random, log, usage: new Usage() }
+    const cacheGroup = new CacheGroup(name, groupSettings(options), peersOf(core, name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
-    return { cacheGroup, group: new GroupHandle({ ...shared, group: cacheGroup }) }
+    return { cacheGroup, group: new GroupHandle(cacheGroup) }
   }
   return { core, membership, folder, addGroup }
 }

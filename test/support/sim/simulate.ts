@@ -1,5 +1,6 @@
 // One run from its seed: the same seed, the same run, to the last microtask.
 
+import { ageOfOwned } from '../../../src/read/locate.js'
 import { Checker } from './checker.js'
 import { Faults } from './faults.js'
 import { IDS } from './ids.js'
@@ -222,7 +223,7 @@ class Run {
     const had = this.#plan.keys.filter(key => {
       // there is none where all others still wait for a place
       const [owner, second] = victim.core.view.ringOf('crashes').placement(key, 2)
-      const age = victim.cacheGroup.howOld(key)?.age
+      const age = ageOfOwned(victim.cacheGroup, key)?.age
       return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.forgotAt(key) ?? -Infinity) < this.#scheduler.now - age + COPY_DELAY
     })
     const before = this.#origin.loads.length
@@ -252,7 +253,7 @@ class Run {
     this.#network.calm()
     await this.#runFor(COPIED)
     const nodes = [...this.#network.processes.values()]
-    const had = this.#plan.keys.filter(key => nodes.some(node => node.core.view.owner(key) === node.id && node.group.peek(key) !== undefined && node.cacheGroup.howOld(key)?.ttl !== 0))
+    const had = this.#plan.keys.filter(key => nodes.some(node => node.core.view.owner(key) === node.id && node.group.peek(key) !== undefined && ageOfOwned(node.cacheGroup, key)?.ttl !== 0))
     // a removal from before the owner began may cost a newer value, so only keys without one have to come back
     const logs = nodes.map(node => node.core.coherence.heardOf().removals)
     const unshared = logs.flat().filter(({ ticket }) => logs.some(log => log.every(known => known.ticket !== ticket)))

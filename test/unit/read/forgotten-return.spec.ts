@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { lacksReturn } from '../../../src/read/forgotten-return.js'
+import { lacksReturn } from '../../../src/read/loader-warnings.js'
 
 const db = { find: async (id: string) => ({ id }) }
 

@@ -1,9 +1,9 @@
 // Mutations of the safeguards for loads and claims.
 
 import { GroupStore } from '../../../../src/store/group-store.js'
-import { Flight, Flights } from '../../../../src/read/flights.js'
+import { Flight, Flights, separately } from '../../../../src/read/flights.js'
 import { Claims } from '../../../../src/read/claims.js'
-import { OwnLoads } from '../../../../src/read/own-loads.js'
+import { Loader } from '../../../../src/read/loader.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as loads from '../scenarios/loads.js'
 import type { Mutation } from '../scenario.js'
@@ -39,9 +39,26 @@ function repeatsClaims (): () => void {
 
 /** What callers make stays to be joined, whatever is removed. */
 function joinsRemoved (): () => void {
-  return patch(Claims<unknown>, 'forget', original => function (this: Claims<unknown>, removal) {
-    Object.assign(this.making, { detach: nothing, detachTagged: nothing, detachAll: nothing })
+  return patch(Flights, 'detach', original => function (this: Flights, removal) {
+    const making = this.all().filter(({ name, key, isUntouched }) => name === separately(key) && isUntouched)
     original.call(this, removal)
+    for (const flight of making) Object.assign(flight, { isDetached: false, removedTags: undefined })
+  })
+}
+
+/** A load for an owner takes the result of the load that is under way for the same key. */
+function joinsLoadForOwner (): () => void {
+  const underWay = new WeakMap<object, Map<string, Flight>>()
+  return patch(Loader<unknown>, 'load', original => function (this: Loader<unknown>, task) {
+    const flights = underWay.get(this) ?? new Map<string, Flight>()
+    underWay.set(this, flights)
+    const { name, key } = task.flight
+    const earlier = name === separately(key) ? flights.get(name) : undefined
+    if (earlier?.isOver === false) earlier.join(task.done)
+    else {
+      flights.set(name, task.flight)
+      original.call(this, task)
+    }
   })
 }
 
@@ -49,26 +66,24 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a removal does not detach loads in progress',
     scenario: loads.removalDuringLoad,
-    apply: () => all(
-      patch(Flights<unknown>, 'detach', () => nothing),
-      patch(Flights<unknown>, 'detachAll', () => nothing),
-      patch(Flights<unknown>, 'detachTagged', () => nothing)
-    )
+    apply: () => patch(Flights, 'detach', () => nothing)
   },
   {
     name: 'the removal of a tag does not detach loads in progress',
     scenario: loads.tagRemovalDuringLoad,
-    apply: () => patch(Flights<unknown>, 'detachTagged', () => nothing)
+    apply: () => patch(Flights, 'detach', original => function (this: Flights, removal) {
+      if (removal?.kind !== 'tag') original.call(this, removal)
+    })
   },
   {
     name: 'the value of a claim is kept though it was removed meanwhile',
     scenario: loads.tagRemovalDuringGetOrSet,
-    apply: () => duringClaim('settle', () => patch(Flight<unknown>, 'mayKeep', () => () => true))
+    apply: () => duringClaim('settle', () => patch(Flight, 'mayKeep', () => () => true))
   },
   {
     name: 'several callers hold the claim of a key at once',
     scenario: loads.concurrentGetOrSet,
-    apply: () => duringClaim('grant', () => patch(Flights<unknown>, 'get', () => () => undefined))
+    apply: () => duringClaim('grant', () => patch(Flights, 'joinable', () => () => undefined))
   },
   {
     name: 'callers join a getOrSet whose key was removed',
@@ -83,9 +98,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a load for an owner joins one in progress',
     scenario: loads.loaderIsNotifiedLast,
-    apply: () => patch(OwnLoads<unknown>, 'loadFor', original => function (this: OwnLoads<unknown>, owner, key, caller, isOld) {
-      return this.forOthers.get(key)?.wait({ caller }) ?? original.call(this, owner, key, caller, isOld)
-    })
+    apply: joinsLoadForOwner
   },
   {
     name: 'an expired value stays fresh',

@@ -3,13 +3,15 @@
 // - A key that keeps failing is retried with exponential back-off, and never before `errorTtl` has passed.
 // - When several keys of one kind fail in a row, the circuit breaker of that kind opens, and lets only an occasional
 //   probe through. Kinds do not affect each other, so requests for missing rows never delay the renewal of others.
-//   A key without an old value always gets its first try.
+//   A key without a stale value always gets its first try.
 // - Any success closes all breakers. Refused keys are retried in the background.
 
 import { MAX_REMEMBERED_FAILURES } from '../util/constants.js'
 import { LoadError, isAnswer } from '../api/errors.js'
 import { putLast } from '../util/limits.js'
-import type { Clock, Timer } from '../util/clock.js'
+import type { Removal } from '../rpc/wire/removal.js'
+import type { Timer } from '../util/clock.js'
+import type { GroupState } from './group-state.js'
 
 /** A key may fail this many times in a row without a back-off, so that a transient fault makes nobody wait. */
 const FREE_TRIES = 3
@@ -29,30 +31,16 @@ const MEMORY = 60_000
 const RETRY_INTERVAL = 100
 const MAX_RETRIES = 1_000
 
-/** A group answers with old values, because loading fails. */
-export interface OldAnswers {
-  /** Milliseconds of the wall clock since 1970. */
-  readonly since: number
-  readonly reason: Error
-}
-
-export interface SourceInit {
-  clock: Clock
-  settings: { readonly errorTtl: number }
-  /** Loads a key for which nobody waits. @returns whether a load has begun */
-  load: (key: string) => boolean
-  /** Called when the group begins to answer with old values because loading fails, and with undefined at the end. */
-  onOld: (old: OldAnswers | undefined) => void
-}
-
-/** What is known of a key that is to be loaded. */
-export interface Attempt {
-  /** The key has loaded before. */
-  readonly isKnown: boolean
-  /** There is an old value to answer with. */
-  readonly hasOld: boolean
+/** Why a key is loaded here. */
+export interface LoadReason {
   /** The error with which the owner's own load failed. */
   readonly earlier?: Error | undefined
+  /** The member that wants the value; absent = this member. */
+  readonly asker?: string
+  /** The back-off has already allowed this load. */
+  readonly isAdmitted?: boolean
+  /** The owner is another member, and has a stale value. */
+  readonly isKnown?: boolean
 }
 
 /**
@@ -65,25 +53,31 @@ type Kind = 'known' | 'retried' | 'new' | 'failing' | 'failover'
 
 interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: number }
 /** `count` is 0 if the error says nothing about the source, and is kept only for `errorTtl`. */
-interface FailedKey { count: number, error: Error, since: number, retryAt: number, hasOld: boolean }
+interface FailedKey { count: number, error: Error, since: number, retryAt: number, hasStale: boolean }
 
-export class Source {
-  readonly #init: SourceInit
+export class BackOff<V> {
+  readonly #group: GroupState<V>
+  readonly #renew: (key: string) => boolean
   readonly #failures = new Map<string, FailedKey>()
   /** Holds only the failures since the last success. */
   readonly #breakers = new Map<Kind, Breaker>()
   /** The keys to retry in the background: once for each refused get, and once more after a success. */
   readonly #refused = new Map<string, { isKnown: boolean, at: number, gets: number }>()
-  #isOld = false
+  #isStale = false
   #timer: Timer | undefined
 
-  constructor (init: SourceInit) {
-    this.#init = init
+  /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
+  constructor (group: GroupState<V>, renew: (key: string) => boolean) {
+    this.#group = group
+    this.#renew = renew
   }
 
   /** Returns the error with which to refuse a load now; undefined = the caller may load the key. */
-  refusal (key: string, { isKnown, hasOld, earlier }: Attempt): Error | undefined {
-    const now = this.#init.clock.now()
+  refusal (key: string, reason: LoadReason): Error | undefined {
+    const { earlier } = reason
+    if (earlier === undefined && this.#failures.size + this.#breakers.size === 0) return undefined
+    const now = this.#group.clock.now()
+    const { isKnown, hasStale } = this.#historyOf(key, reason, now)
     // the stack of each error keeps some 8 KiB alive, so drop those that have expired
     for (const oldest of this.#failures.keys()) {
       if (this.#failureOf(oldest, now) !== undefined) break
@@ -91,23 +85,24 @@ export class Source {
     }
     const failure = this.#failureOf(key, now)
     if (earlier !== undefined) this.#count('failover', key, earlier, now + OPEN_AFTER_OWNERS)
-    else if (failure === undefined && !hasOld) return undefined
+    else if (failure === undefined && !hasStale) return undefined
     const breaker = this.#openBreaker(earlier === undefined ? kindOf(isKnown, failure) : 'failover', now)
     if (isDue(failure, breaker, now)) {
       if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
       return undefined
     }
-    if (earlier === undefined && (hasOld || breaker !== undefined)) {
+    if (earlier === undefined && (hasStale || breaker !== undefined)) {
       const gets = Math.max(0, this.#refused.get(key)?.gets ?? 0) + 1
       putLast(this.#refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
-      this.#timer ??= this.#init.clock.setTimeout(this.#retry, RETRY_INTERVAL)
+      this.#timer ??= this.#group.clock.setTimeout(this.#retry, RETRY_INTERVAL)
     }
     return failure?.error ?? earlier ?? breaker?.error
   }
 
-  failed (key: string, error: Error, { isKnown, hasOld }: Attempt): void {
-    const { clock, settings: { errorTtl } } = this.#init
+  failed (key: string, error: Error, reason: LoadReason): void {
+    const { clock, settings: { errorTtl } } = this.#group
     const now = clock.now()
+    const { isKnown, hasStale } = this.#historyOf(key, reason, now)
     const before = this.#failureOf(key, now)
     const kind = kindOf(isKnown, before)
     // after a 404, or a value that cannot be encoded, the source is known to be up
@@ -117,33 +112,30 @@ export class Source {
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
     const retryAt = now + Math.max(backoff, errorTtl)
-    putLast(this.#failures, key, { count, error, since, retryAt, hasOld }, MAX_REMEMBERED_FAILURES)
-    if (hasOld && !this.#isOld && (count > 1 || this.#openBreaker(kind, now) !== undefined)) {
-      this.#isOld = true
-      this.#init.onOld({ since: Date.now() - (now - since), reason: error })
+    putLast(this.#failures, key, { count, error, since, retryAt, hasStale }, MAX_REMEMBERED_FAILURES)
+    if (hasStale && !this.#isStale && (count > 1 || this.#openBreaker(kind, now) !== undefined)) {
+      this.#isStale = true
+      this.#group.host.onStale?.({ since: Date.now() - (now - since), reason: error })
     }
   }
 
   succeeded (key: string): void {
-    this.forget(key)
-    if (this.#isOld) {
-      const now = this.#init.clock.now()
-      const isFailing = (other: string): boolean => this.#failureOf(other, now)?.hasOld === true
-      if (this.#openBreaker('known', now) !== undefined || ![...this.#failures.keys()].some(isFailing)) this.#endOld()
+    if (this.#failures.size + this.#refused.size > 0) this.#forget(key)
+    if (this.#isStale) {
+      const now = this.#group.clock.now()
+      const isFailing = (other: string): boolean => this.#failureOf(other, now)?.hasStale === true
+      if (this.#openBreaker('known', now) !== undefined || ![...this.#failures.keys()].some(isFailing)) this.#endStale()
     }
     if (this.#breakers.size > 0) this.#breakers.clear()
   }
 
-  /** Forgets a removed key: its next load is for another value. */
-  forget (key: string): void {
-    this.#failures.delete(key)
-    this.#refused.delete(key)
-  }
-
-  /** Forgets all keys, because all were removed, or may have been. */
-  clear (): void {
-    this.#failures.clear()
-    this.#refused.clear()
+  /**
+   * Forgets the failures of removed keys, whose next loads are for other values. A failed load has no tags, so the
+   * removal of a tag clears all failures.
+   */
+  invalidate (removal?: Removal): void {
+    if (removal?.kind === 'keys') for (const key of removal.keys) this.#forget(key)
+    else for (const keys of [this.#failures, this.#refused]) keys.clear()
   }
 
   /** For tests: makes the failures `ms` older. */
@@ -153,16 +145,30 @@ export class Source {
 
   /** Call this when the group closes or gets another loader. */
   stop (): void {
-    this.clear()
+    this.invalidate()
     this.#breakers.clear()
-    this.#init.clock.clearTimeout(this.#timer)
+    this.#group.clock.clearTimeout(this.#timer)
     this.#timer = undefined
-    if (this.#isOld) this.#endOld()
+    if (this.#isStale) this.#endStale()
   }
 
-  #endOld (): void {
-    this.#isOld = false
-    this.#init.onOld(undefined)
+  #forget (key: string): void {
+    this.#failures.delete(key)
+    this.#refused.delete(key)
+  }
+
+  /** Whether a key has loaded before, and whether there is a stale value to answer with. */
+  #historyOf (key: string, { isKnown = false }: LoadReason, now: number): { isKnown: boolean, hasStale: boolean } {
+    const { memory } = this.#group
+    const role = memory.roleOf(key)
+    if (role === undefined || role === 'copy' || role === 'fallback') return { isKnown, hasStale: false }
+    const stale = memory.describe(key, now, 'ifError') ?? memory.describe(key, now, 'servable')
+    return { isKnown: true, hasStale: stale?.ttl === 0 }
+  }
+
+  #endStale (): void {
+    this.#isStale = false
+    this.#group.host.onStale?.(undefined)
   }
 
   #failureOf (key: string, now: number): FailedKey | undefined {
@@ -182,7 +188,7 @@ export class Source {
   }
 
   readonly #retry = (): void => {
-    const { clock, load } = this.#init
+    const { clock } = this.#group
     const now = clock.now()
     let left = MAX_RETRIES
     for (const [key, refused] of this.#refused) {
@@ -191,7 +197,7 @@ export class Source {
       if (refused.gets < 0 || now - refused.at >= MEMORY) this.#refused.delete(key)
       else if (isDue(failure, breaker, now) && (refused.gets > 0 || this.#breakers.size === 0)) {
         refused.gets--
-        if (!load(key)) continue
+        if (!this.#renew(key)) continue
         if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
         if (--left === 0) break
       }

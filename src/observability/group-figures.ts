@@ -1,0 +1,56 @@
+// The figures that the live page shows of one group.
+
+import { ageOfOwned, tierOf } from '../read/locate.js'
+import { beginningsOf } from './usage/key-prefixes.js'
+import { shownKey } from './usage/usage.js'
+import type { CacheGroup } from '../read/cache-group.js'
+import type { GroupFigures, GroupHoldings, HeldKey, RecentCounts } from '../rpc/wire/figures.js'
+
+/**
+ * How many of the largest values and of the key prefixes are listed, and how many values are sampled for the latter.
+ */
+const MAX_LARGEST = 3
+const MAX_PREFIXES = 5
+const SURVEYED = 1_000
+
+export function figuresOf (group: CacheGroup<unknown>): Omit<GroupFigures, keyof RecentCounts> {
+  const { times, times: { outage } } = group
+  const now = group.clock.now()
+  return {
+    name: group.name,
+    ...group.stats(),
+    loadMs: times.total,
+    loadsEnded: times.ended,
+    maxBytes: group.memory.capacity,
+    loadedAgain: times.evicted.loadedAgain,
+    failedAgo: times.failedAgo(now),
+    failedGets: times.failedGets,
+    unreached: times.unreached,
+    failedKeys: outage.keys,
+    running: outage.running,
+    unanswered: outage.waitingFor(now),
+    missed: outage.missed(now),
+    slowest: times.slowest(now),
+    failure: times.lastFailure(now)
+  }
+}
+
+/** Reports which values take the memory, and which loads took long. */
+export function holdingsOf ({ name, memory, times, clock }: CacheGroup<unknown>): GroupHoldings {
+  const { largest, sample } = memory.survey(MAX_LARGEST, SURVEYED)
+  const now = clock.now()
+  return {
+    name,
+    largest: largest.map(({ key, cost }) => ({ key: shownKey(key), bytes: cost })),
+    beginnings: beginningsOf(sample, memory.stats(), MAX_PREFIXES),
+    slow: times.slowest(now).map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(now - at) }))
+  }
+}
+
+/** Describes this member's entry for a key. */
+export function heldOf (group: CacheGroup<unknown> | undefined, key: string): HeldKey | undefined {
+  const entry = group?.memory.describe(key, group.clock.now(), 'servable')
+  if (group === undefined || entry === undefined) return undefined
+  const { age, ttl } = ageOfOwned(group, key) ?? { age: 0, ttl: entry.ttl }
+  return { where: tierOf(entry), bytes: entry.length, age, ttl, tags: entry.tags }
+}
