@@ -52,7 +52,7 @@ export type { Clock, Timer } from './util/clock.js'
 export type { BootstrapInit } from './cluster/discovery/bootstrap.js'
 export type { DnsInit } from './cluster/discovery/dns.js'
 export type { HostInit, MdnsInit } from './cluster/discovery/mdns.js'
-export type { NameResolver } from './cluster/discovery/dns.js'
+export type { NameResolver } from './cluster/discovery/name-records.js'
 export type { PullFunction, PullInit } from './cluster/discovery/pull.js'
 export type { KeyErrorInit } from './api/errors.js'
 export type {

@@ -98,11 +98,12 @@ export function durationOption (what: string, value: unknown, fallback: number, 
   return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, DURATION_UNITS)
 }
 
+export function isPort (value: unknown): value is number {
+  return Number.isInteger(value) && (value as number) >= 1 && (value as number) <= MAX_PORT
+}
+
 export function portOption (what: string, value: unknown): number {
-  if (!Number.isInteger(value) || (value as number) < 1 || (value as number) > MAX_PORT) {
-    refuse(what, `a whole number from 1 to ${MAX_PORT}`, value)
-  }
-  return value as number
+  return isPort(value) ? value : refuse(what, `a whole number from 1 to ${MAX_PORT}`, value)
 }
 
 /** A DNS name, with or without a dot at its end, `_service._proto.` at its beginning; or an IP address. */

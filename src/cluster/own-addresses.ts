@@ -2,7 +2,7 @@
 
 import { every } from '../util/clock.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
-import { Complaint } from './discovery/pull.js'
+import { FailureFilter } from '../util/failure-filter.js'
 import type { Clock } from '../util/clock.js'
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 import type { Logger } from '@libp2p/interface'
@@ -69,16 +69,16 @@ export class OwnAddresses {
  */
 function keepAddresses (addressManager: GroupcacheComponents['addressManager'], log: Logger): void {
   const getAddresses = addressManager.getAddresses.bind(addressManager)
-  const complaint = new Complaint()
+  const filter = new FailureFilter()
   let last: Multiaddr[] = []
   addressManager.getAddresses = () => {
     try {
       last = getAddresses()
-      if (complaint.noteSuccess()) log('this node\'s addresses are known again')
+      if (filter.recovers()) log('this node\'s addresses are known again')
     } catch (err) {
       // the last known addresses are probably still right
-      if (complaint.noteFailure(err)) {
-        log.error('the system does not say where this node is reached, what is known stays - %e', err)
+      if (filter.isNew(err)) {
+        log.error('could not list the addresses of this node, keeping the known ones - %e', err)
       }
     }
     return last

@@ -1,29 +1,30 @@
 // Discovery from a list of addresses, for clouds and for tests.
 
-import { lookup } from 'node:dns/promises'
-import { systemClock } from '../../util/clock.js'
+import { lookup as systemLookup } from 'node:dns/promises'
+import { untilAborted } from '../../util/abort-signal.js'
+import { systemClock, within } from '../../util/clock.js'
 import { Concurrency } from '../../util/limits.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../../util/constants.js'
 import { optionsObject, refuse } from '../../api/validation.js'
 import { AddressList, isOwn } from './address-list.js'
-import { listedAddress } from './pull.js'
+import { listedAddress } from './read-list.js'
 import type { Clock } from '../../util/clock.js'
-import type { Discovery, DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
+import type { Discovery } from '../../api/types/groupcache.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
+type Lookup = (
+  hostname: string,
+  options: { all: true, family: 0 | 4 | 6 }
+) => Promise<Array<{ address: string, family: number }>>
+
 export interface BootstrapInit {
-  /** For tests. @default the process's own */
+  /** For tests. @default the system clock */
   clock?: Clock | undefined
   /** For tests: numbers from 0 to 1. @default Math.random */
   random?: (() => number) | undefined
   /** For tests: all addresses of a name. @default the system's */
-  lookup?:
-    | ((
-      hostname: string,
-      options: { all: true; family: 0 | 4 | 6 }
-    ) => Promise<Array<{ address: string; family: number }>>)
-    | undefined
+  lookup?: Lookup | undefined
 }
 
 /**
@@ -32,13 +33,13 @@ export interface BootstrapInit {
  */
 const NAME = /^\/(dns[46]?)\/([^/]+)(?!.*\/p2p\/)/
 const FAMILIES: Record<string, 4 | 6> = { dns4: 4, dns6: 6 }
-/** Milliseconds. A seed that is away is redialled for ever; a connected seed is checked at the interval `every`. */
-const PATIENCE = { first: 250, max: 10_000, every: 1_000 }
+/** Milliseconds. A seed that is down is redialled forever; a connected seed is checked at the interval `every`. */
+const RETRY = { first: 250, max: 10_000, every: 1_000 }
 /** Milliseconds after which the other addresses of a name are tried, too. */
-const LATE = 1_000
+const TRY_OTHERS_AFTER = 1_000
 
 /**
- * Dials each address, and keeps it connected for ever: a seed that is away is redialled with jittered
+ * Dials each address, and keeps it connected forever: a seed that is down is redialled with jittered
  * backoff of up to 10 s. Addresses need no peer id: `cache-0.internal:4001` is enough.
  * This node's own address among them does nothing. A name may resolve to several members, this node
  * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000
@@ -51,140 +52,69 @@ const LATE = 1_000
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
   if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)
   const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
+  const { clock = systemClock, random = Math.random, lookup = systemLookup as Lookup } = known
+  const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress)
   // an address that is listed twice is dialled once
-  const seeds = [
-    ...new Map(
-      Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress).map(seed => [seed.toString(), seed])
-    ).values()
-  ]
-  return context =>
-    new Bootstrap(context, seeds.slice(0, MAX_LISTED_ADDRESSES), seeds.length > MAX_LISTED_ADDRESSES, known)
-}
+  const seeds = [...new Map(listed.map(seed => [seed.toString(), seed])).values()]
+  return context => {
+    const { log } = context
+    const isSettled = (peer: PeerId | undefined): peer is PeerId => peer !== undefined && context.connected(peer)
+    /** By seed with a name: the peer that answered at each of the name's addresses. */
+    const resolved = new Map<Multiaddr, ReadonlyMap<string, PeerId>>()
+    /** Limits concurrent dials to the addresses that names resolve to. */
+    const dials = new Concurrency(MAX_LIST_DIALS)
+    let list: AddressList | undefined
 
-class Bootstrap implements DiscoverySource {
-  readonly #context: DiscoveryContext
-  readonly #seeds: readonly Multiaddr[]
-  readonly #isCut: boolean
-  readonly #clock: Clock
-  readonly #random: () => number
-  readonly #lookup: NonNullable<BootstrapInit['lookup']>
-  /** By seed with a name: the peer that answered at each of the name's addresses. */
-  readonly #behind = new Map<Multiaddr, ReadonlyMap<string, PeerId>>()
-  readonly #waits = new Set<() => void>()
-  /** Limits concurrent dials to the addresses that names resolve to. */
-  readonly #dials = new Concurrency(MAX_LIST_DIALS)
-  #list: AddressList | undefined
-
-  constructor (
-    context: DiscoveryContext,
-    seeds: readonly Multiaddr[],
-    isCut: boolean,
-    { clock = systemClock, random = Math.random, lookup: find = lookup }: BootstrapInit
-  ) {
-    this.#context = context
-    this.#seeds = seeds
-    this.#isCut = isCut
-    this.#clock = clock
-    this.#random = random
-    this.#lookup = find
-  }
-
-  start (): void {
-    const { log } = this.#context
-    if (this.#isCut) log.error('only the first %d seeds are dialled', this.#seeds.length)
-    if (this.#seeds.length === 0) log('the list of seeds is empty: nobody is looked for')
-    this.#list = new AddressList({
-      connect: (seed, { signal }) => this.#reach(seed, signal),
-      isSettled: peer => this.#context.connected(peer),
-      whose: () => undefined,
-      dials: new Concurrency(MAX_LIST_DIALS),
-      patience: PATIENCE,
-      clock: this.#clock,
-      random: this.#random,
-      log
-    })
-    this.#list.set(this.#seeds)
-  }
-
-  stop (): void {
-    this.#list?.stop()
-    for (const finish of this.#waits) finish()
-  }
-
-  /**
-   * Connects to the peer at an address. All addresses of a name are tried: the first may be silent, or of another
-   * cluster.
-   * @returns a peer that answered
-   */
-  async #reach (seed: Multiaddr, signal: AbortSignal): Promise<PeerId> {
-    const reached = this.#context.connect(seed, { signal })
-    if (!NAME.test(seed.toString())) return reached
-    await this.#answeredOrLate(reached)
-    await this.#findOthers(seed, signal)
-    try {
-      return await reached
-    } catch (err) {
-      const other = [...this.#behind.get(seed)?.values() ?? []].find(peer => this.#context.connected(peer))
-      if (other === undefined) throw err
-      return other
-    }
-  }
-
-  /** Resolves when a dial has ended, or takes so long that the other addresses are to be tried as well. */
-  #answeredOrLate (dial: Promise<unknown>): Promise<void> {
-    return new Promise(resolve => {
-      const finish = (): void => {
-        this.#clock.clearTimeout(timer)
-        this.#waits.delete(finish)
-        resolve()
+    /**
+     * Connects to the peer at a seed, and to all addresses of its name: the first may be silent, or of another cluster.
+     * Or: 1. a name leads to all members of a service; 2. each member that dials it reaches one, perhaps itself.
+     *
+     * @returns a peer that answered
+     */
+    async function connect (seed: Multiaddr, { signal }: { signal: AbortSignal }): Promise<PeerId> {
+      const dial = context.connect(seed, { signal })
+      const [, protocol, hostname = ''] = NAME.exec(seed.toString()) ?? []
+      if (protocol === undefined) return dial
+      // a failure of the dial is handled below
+      await within(clock, TRY_OTHERS_AFTER, untilAborted(signal, dial), () => {}).catch(() => {})
+      const before = resolved.get(seed)
+      const peers = new Map<string, PeerId>()
+      resolved.set(seed, peers)
+      const connectTo = async (address: string): Promise<void> => {
+        const known = before?.get(address)
+        try {
+          peers.set(address, isSettled(known) ? known : await dials.run(() => context.connect(address, { signal })))
+        } catch (err) {
+          // a member that starts later finds this node by the same name
+          if (!signal.aborted && !isOwn(err)) log('nobody at %s yet - %e', address, err)
+        }
       }
-      const timer = this.#clock.setTimeout(finish, LATE)
-      this.#waits.add(finish)
-      dial.then(finish, finish)
-    })
-  }
-
-  /**
-   * Connects to all addresses of a name. 1. A name leads to all members of a service; 2. each member that dials the
-   * name reaches a single one of them, perhaps itself.
-   */
-  async #findOthers (seed: Multiaddr, signal: AbortSignal): Promise<void> {
-    const [, family, hostname = ''] = NAME.exec(seed.toString()) ?? []
-    if (family === undefined) return
-    const before = this.#behind.get(seed)
-    const now = new Map<string, PeerId>()
-    this.#behind.set(seed, now)
-    try {
-      const found = await this.#lookup(hostname, { all: true, family: FAMILIES[family] ?? 0 })
-      if (found.length > 1) {
-        await Promise.all(
-          found.map(({ address, family }) =>
-            this.#connectOnce(seed.toString().replace(NAME, `/ip${family}/${address}`), before, now, signal)
-          )
-        )
+      try {
+        const found = await lookup(hostname, { all: true, family: FAMILIES[protocol] ?? 0 })
+        const others = found.map(({ address, family }) => seed.toString().replace(NAME, `/ip${family}/${address}`))
+        if (others.length > 1) await Promise.all(others.map(connectTo))
+      } catch (err) {
+        if (!signal.aborted) log('could not look up the other addresses of %a - %e', seed, err)
       }
-    } catch (err) {
-      if (!signal.aborted) this.#context.log('the other addresses of %a are not known - %e', seed, err)
+      return dial.catch(() => [...peers.values()].find(isSettled) ?? dial)
     }
-  }
 
-  async #connectOnce (
-    address: string,
-    before: ReadonlyMap<string, PeerId> | undefined,
-    now: Map<string, PeerId>,
-    signal: AbortSignal
-  ): Promise<void> {
-    try {
-      const known = before?.get(address)
-      now.set(
-        address,
-        known !== undefined && this.#context.connected(known)
-          ? known
-          : await this.#dials.run(() => this.#context.connect(address, { signal }))
-      )
-    } catch (err) {
-      // a member that starts later finds this node by the same name
-      if (!signal.aborted && !isOwn(err)) this.#context.log('nobody at %s yet - %e', address, err)
+    return {
+      start () {
+        if (seeds.length > MAX_LISTED_ADDRESSES) log.error('only the first %d seeds are dialled', MAX_LISTED_ADDRESSES)
+        if (seeds.length === 0) log('the list of seeds is empty: not looking for members')
+        list = new AddressList({
+          connect,
+          isSettled,
+          dials: new Concurrency(MAX_LIST_DIALS),
+          retry: RETRY,
+          clock,
+          random,
+          log
+        })
+        list.set(seeds.slice(0, MAX_LISTED_ADDRESSES))
+      },
+      stop: () => list?.stop()
     }
   }
 }

@@ -3,15 +3,17 @@
 
 import { Concurrency, dropOldest } from '../../util/limits.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../../util/constants.js'
-import { show, warningOf } from '../../api/errors.js'
+import { show } from '../../api/errors.js'
 import { AddressList } from './address-list.js'
-import { Complaint, readList } from './pull.js'
+import { readList } from './read-list.js'
+import { FailureFilter } from '../../util/failure-filter.js'
+import { warn } from '../../util/warnings.js'
 import { within } from '../../util/clock.js'
 import type { Whose } from './address-list.js'
 import type { Clock, Timer } from '../../util/clock.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
 import type { SignalOptions } from '../../api/types/group.js'
-import type { AbortOptions, PeerId } from '@libp2p/interface'
+import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** What the sources need of the cluster. */
@@ -21,7 +23,7 @@ interface Finds {
    * found.
    */
   readonly isManual: boolean
-  connect: (peer: string | Multiaddr, options?: AbortOptions) => Promise<PeerId>
+  connect: (peer: string | Multiaddr, options?: SignalOptions) => Promise<PeerId>
   isSettled: (peer: PeerId) => boolean
   whose: (address: Multiaddr) => Whose | undefined
   /**
@@ -31,7 +33,7 @@ interface Finds {
   replace: (peers: readonly Multiaddr[], keep: ReadonlySet<string>) => Promise<void>
 }
 
-export interface SourcesInit {
+interface SourcesInit {
   discovery: readonly Discovery[]
   context: Omit<DiscoveryContext, 'connect' | 'connected' | 'replace'>
   finds: Finds
@@ -45,76 +47,69 @@ interface Findings {
   list: readonly Multiaddr[]
   /** Ids of the peers that the source connected to, in manual mode. At most MAX_MEMBERS. */
   readonly peers: Set<string>
-  readonly badList: Complaint
+  readonly filter: FailureFilter
 }
 
 /** An address that does not answer is tried again when its source lists it again, and then less and less often. */
-const PATIENCE = { first: 1_000, max: 60_000 }
+const RETRY = { first: 1_000, max: 60_000 }
 
 /** Milliseconds in which a member that can reach a listed address has connected to it. */
 const ALONE_AFTER = 5_000
-
-interface Running {
-  readonly source: DiscoverySource
-  readonly what: string
-}
 
 export class Sources {
   readonly #init: SourcesInit
   readonly #found: readonly Findings[]
   readonly #dials = new Concurrency(MAX_LIST_DIALS)
-  readonly #unreached = new Complaint()
-  #running: Running[] = []
-  #lists: AddressList[] = []
-  /** The replacement of manual peers that is under way, and whether a list has changed since it began. */
+  readonly #unreached = new FailureFilter()
+  /** Each source with its index. */
+  readonly #running: Array<[number, DiscoverySource]> = []
+  readonly #lists: AddressList[] = []
+  /** The replacement of manual peers that is in progress, and whether a list has changed since it began. */
   #replacing: Promise<void> | undefined
-  #isNews = false
+  #hasChanged = false
   #versionCheck: Timer | undefined
 
   constructor (init: SourcesInit) {
     this.#init = init
-    this.#found = init.discovery.map(() => ({ list: [], peers: new Set(), badList: new Complaint() }))
+    this.#found = init.discovery.map(() => ({ list: [], peers: new Set(), filter: new FailureFilter() }))
   }
 
   /** Resolves when all have started, failed, or taken too long. */
   async start (): Promise<void> {
     const { discovery, context: { log } } = this.#init
-    if (discovery.length === 0) log('there is no discovery source: nobody is looked for')
-    await Promise.all(discovery.map(async (make, i) => {
-      const what = `discovery source ${i + 1} of ${discovery.length}`
-      try {
-        const source = make(this.#contextOf(this.#found[i] as Findings)) as unknown
-        if (!isSource(source)) throw new TypeError(`expected an object with start() and stop(), got ${show(source)}`)
-        this.#running.push({ source, what })
-        await this.#inTime(`${what} takes long to start; the node goes on`, async () => { await source.start() })
-      } catch (err) {
-        log.error(`${what} could not be started, the node goes on without it - %e`, err)
-      }
-    }))
+    if (discovery.length === 0) log('there is no discovery source: not looking for members')
+    await Promise.all(discovery.map((create, i) => this.#isolated(i, 'start', async () => {
+      const source: unknown = create(this.#contextOf(this.#found[i] as Findings))
+      if (!isSource(source)) throw new TypeError(`expected an object with start() and stop(), got ${show(source)}`)
+      this.#running.push([i, source])
+      await source.start()
+    })))
   }
 
-  /** Resolves when all have stopped, failed to, or taken too long. Those that could not be started are stopped, too. */
+  /** Resolves when all have stopped, failed to, or taken too long. Those that failed to start are stopped, too. */
   async stop (): Promise<void> {
-    const { log } = this.#init.context
     this.#init.clock.clearTimeout(this.#versionCheck)
-    const running = this.#running.splice(0)
     for (const list of this.#lists.splice(0)) list.stop()
-    await Promise.all(running.map(async ({ source, what }) => {
-      try {
-        await this.#inTime(`${what} takes long to stop; the node goes on`, async () => { await source.stop() })
-      } catch (err) {
-        log.error(`${what} could not be stopped - %e`, err)
-      }
-    }))
+    await Promise.all(
+      this.#running.splice(0).map(([i, source]) => this.#isolated(i, 'stop', async () => source.stop()))
+    )
+  }
+
+  /** Waits for a step of source number `i`, but not for long, and only logs a failure. */
+  async #isolated (i: number, step: string, work: () => Promise<void>): Promise<void> {
+    const { discovery, clock, context: { log } } = this.#init
+    const what = `discovery source ${i + 1} of ${discovery.length}`
+    await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(`${what} is slow to ${step}, continuing`) })
+      .catch((err: unknown) => { log.error(`${what} failed to ${step}, continuing without it - %e`, err) })
   }
 
   #contextOf (found: Findings): DiscoveryContext {
     const { context, finds, clock, random } = this.#init
-    const list = new AddressList({ ...finds, dials: this.#dials, patience: PATIENCE, clock, random, log: context.log })
+    const list = new AddressList({ ...finds, dials: this.#dials, retry: RETRY, clock, random, log: context.log })
     this.#lists.push(list)
     return {
       ...context,
-      connected: peer => finds.isSettled(peer),
+      connected: finds.isSettled,
       connect: (peer, options) => {
         const connecting = this.#connect(found, peer, options)
         // a source that ignores this promise must not end the process with an unhandled rejection
@@ -122,25 +117,26 @@ export class Sources {
         return connecting
       },
       replace: async peers => {
-        const addresses = this.#read(found, peers)
-        if (addresses === undefined) return
+        const { addresses, fault = addresses.length === 0 ? 'it is empty' : undefined } = readList(peers, found.list)
+        if (fault === undefined) found.filter.recovers()
+        else if (found.filter.isNew(fault)) context.log.error('invalid list, keeping the known addresses: %s', fault)
+        if (addresses.length === 0) return
         this.#checkIpVersion(addresses)
-        if (!finds.isManual) list.set(addresses)
-        else {
-          found.list = addresses
-          await this.#replace()
+        if (!finds.isManual) {
+          list.set(addresses)
+          return
         }
+        found.list = addresses
+        this.#hasChanged = true
+        await (this.#replacing ??= this.#replacePeers().finally(() => { this.#replacing = undefined }))
       }
     }
   }
 
   async #connect (found: Findings, peer: string | Multiaddr, { signal }: SignalOptions = {}): Promise<PeerId> {
     const { connect, isManual } = this.#init.finds
-    const peerId = await connect(peer, signal === undefined ? {} : { signal })
-    if (isManual) {
-      found.peers.add(peerId.toString())
-      dropOldest(found.peers, MAX_MEMBERS)
-    }
+    const peerId = await connect(peer, { signal })
+    if (isManual) dropOldest(found.peers.add(peerId.toString()), MAX_MEMBERS)
     return peerId
   }
 
@@ -156,55 +152,31 @@ export class Sources {
       if (context.components.connectionManager.getConnections().length > 0) return
       const [theirs, own] = versions
       const message = `discovery lists only IPv${theirs} addresses, such as ${String(listed[0])}, but this member ` +
-        `listens only on IPv${own} and has found no other: set \`listen\` to /ip${theirs}/${theirs === '6' ? '::' : '0.0.0.0'}/tcp/PORT`
-      process.emitWarning(message, warningOf('GROUPCACHE_IP_VERSION'))
+        `listens only on IPv${own} and has found no other: ` +
+        `set \`listen\` to /ip${theirs}/${theirs === '6' ? '::' : '0.0.0.0'}/tcp/PORT`
+      warn('GROUPCACHE_IP_VERSION', message)
     }, ALONE_AFTER)
   }
 
-  /** @returns undefined for a list without any address */
-  #read (found: Findings, peers: unknown): readonly Multiaddr[] | undefined {
-    const { log } = this.#init.context
-    const { addresses, fault } = readList(peers)
-    const complaint = fault ?? (addresses.length === 0 ? 'it is empty' : undefined)
-    if (complaint === undefined) found.badList.noteSuccess()
-    else if (found.badList.noteFailure(complaint)) {
-      log.error('a list of addresses is not as it should be, what is known stays: %s', complaint)
-    }
-    if (addresses.length === 0) return undefined
-    // the part that cannot be read may have named any of the peers known so far
-    return fault === undefined ? addresses : readList([...addresses, ...found.list]).addresses
-  }
-
   /**
-   * Replacements run one after the other, the last one with all lists as they are by then: two at a time would undo
-   * each other.
+   * In manual mode, makes the lists of all sources the peers. Replacements run one after the other, the last one with
+   * the lists as they are by then: two at a time would undo each other.
    */
-  async #replace (): Promise<void> {
-    this.#isNews = true
-    this.#replacing ??= this.#replaceWhileNews().finally(() => { this.#replacing = undefined })
-    await this.#replacing
-  }
-
-  async #replaceWhileNews (): Promise<void> {
+  async #replacePeers (): Promise<void> {
     const { finds, context: { log } } = this.#init
-    while (this.#isNews) {
-      this.#isNews = false
+    while (this.#hasChanged) {
+      this.#hasChanged = false
       // a list does not remove the peers that another source has connected to
       const keep = new Set(this.#found.flatMap(({ peers }) => [...peers]))
       try {
         await finds.replace(this.#found.flatMap(({ list }) => list), keep)
-        if (this.#unreached.noteSuccess()) log('all listed peers are reached')
+        if (this.#unreached.recovers()) log('all listed peers are reached')
       } catch (err) {
-        if (this.#running.length > 0 && this.#unreached.noteFailure(err)) {
+        if (this.#running.length > 0 && this.#unreached.isNew(err)) {
           log.error('not all listed peers are reached, they are tried again - %e', err)
         }
       }
     }
-  }
-
-  async #inTime (complaint: string, work: () => Promise<void>): Promise<void> {
-    const { clock, context: { log } } = this.#init
-    await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(complaint) })
   }
 }
 
@@ -216,6 +188,6 @@ function ipVersionOf (addresses: readonly Multiaddr[]): string | undefined {
 }
 
 function isSource (value: unknown): value is DiscoverySource {
-  if (value === null || typeof value !== 'object') return false
-  return 'start' in value && typeof value.start === 'function' && 'stop' in value && typeof value.stop === 'function'
+  const { start, stop } = Object(value) as Record<string, unknown>
+  return typeof value === 'object' && typeof start === 'function' && typeof stop === 'function'
 }

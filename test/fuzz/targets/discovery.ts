@@ -4,9 +4,9 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { encode } from 'dns-packet'
 import { MAX_LIST_DIALS, MAX_PACKET_PARTS } from '../../../src/util/constants.js'
-import { addressesIn } from '../../../src/cluster/discovery/mdns.js'
+import { addressesIn } from '../../../src/cluster/discovery/multicast-source.js'
 import { AddressList } from '../../../src/cluster/discovery/address-list.js'
-import { NameRecords } from '../../../src/cluster/discovery/dns.js'
+import { NameRecords } from '../../../src/cluster/discovery/name-records.js'
 import { readPacket } from '../../../src/transport/multicast-packets.js'
 import { parseAddress } from '../../../src/rpc/addresses.js'
 import { Concurrency } from '../../../src/util/limits.js'
@@ -84,7 +84,7 @@ export const lists: Target<Lists> = {
       if (end === 'odd') throw undefined
       return { toString: () => 'peer' } as never
     }
-    const list = new AddressList({ connect, isSettled: () => false, whose: () => undefined, patience: { first: 1_000, max: 60_000 }, dials: new Concurrency(MAX_LIST_DIALS), clock, random: () => 0.5, log: fakeLog() })
+    const list = new AddressList({ connect, isSettled: () => false, whose: () => undefined, retry: { first: 1_000, max: 60_000 }, dials: new Concurrency(MAX_LIST_DIALS), clock, random: () => 0.5, log: fakeLog() })
     for (const texts of lists) {
       list.set(texts.flatMap(text => tried(['InvalidParametersError'], () => parseAddress(text))?.value ?? []))
       for (let i = 0; i < 8; i++) await Promise.resolve()

@@ -41,7 +41,7 @@ function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | 
     isSettled: peer => members.has(peer.toString()),
     whose: address => known.get(address.toString()),
     dials: new Concurrency(16),
-    patience: { first: 1_000, max: 60_000, ...every === undefined ? {} : { every } },
+    retry: { first: 1_000, max: 60_000, ...every === undefined ? {} : { every } },
     clock,
     random,
     log
@@ -84,7 +84,7 @@ describe('a list of addresses', () => {
     await settled()
     expect(dialled).to.deep.equal([String(B)])
     expect(log.lines).to.have.lengthOf(1)
-    expect(log.lines[0]).to.match(/is this node's own: nobody else is found there/)
+    expect(log.lines[0]).to.match(/is this node's own address: no other member is found there/)
   })
 
   it('does not dial an address again while that is under way', async () => {

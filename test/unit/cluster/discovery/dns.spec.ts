@@ -2,7 +2,8 @@ import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { Resolver } from 'node:dns/promises'
 import { LIST_TIMEOUT } from '../../../../src/util/constants.js'
-import { NameRecords, dns } from '../../../../src/cluster/discovery/dns.js'
+import { dns } from '../../../../src/cluster/discovery/dns.js'
+import { NameRecords } from '../../../../src/cluster/discovery/name-records.js'
 import { searchNames } from '../../../../src/cluster/discovery/search-domains.js'
 import { FakeClock, settled } from '../../../support/fake-clock.js'
 import { fakeContext } from '../../../support/fake-context.js'
@@ -123,7 +124,7 @@ describe('dns()', () => {
       await clock.advance(30_000)
       expect(replaced).to.deep.equal([...known, ...known, ...known, ...known])
       expect(log.errors).to.have.length(1)
-      expect(log.errors[0]).to.include('what')
+      expect(log.errors[0]).to.include('keeping')
       zone[`A ${NAME}`] = ['10.0.0.3']
       await clock.advance(10_000)
       expect(replaced.at(-1)).to.deep.equal(['/ip4/10.0.0.3/tcp/4001'])

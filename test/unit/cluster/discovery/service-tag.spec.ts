@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { serviceTag } from '../../../../src/cluster/discovery/mdns.js'
+import { serviceTag } from '../../../../src/cluster/discovery/multicast-source.js'
 
 describe('the name that nodes look for each other under', () => {
   it('is a valid DNS name, its own for each cluster, and always the same', () => {

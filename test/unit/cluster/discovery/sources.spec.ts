@@ -77,7 +77,7 @@ describe('the sources of a node', () => {
       const { sources, log, clock } = setUp([before.discovery, discovery, after.discovery])
       await sources.start()
       expect([before.started(), after.started(), log.errors.length]).to.deep.equal([1, 1, 1])
-      expect(log.errors[0]).to.include('source 2 of 3 could not be started')
+      expect(log.errors[0]).to.include('source 2 of 3 failed to start')
       await sources.stop()
       expect([before.stopped(), after.stopped(), log.errors.length, clock.timers]).to.deep.equal([1, 1, 1, 0])
     })
@@ -98,7 +98,7 @@ describe('the sources of a node', () => {
       await clock.advance(1)
       await working
       expect([other.started(), other.stopped(), log.errors.length, clock.timers]).to.deep.equal([1, 1, 1, 0])
-      expect(log.errors[0]).to.include(`takes long to ${part}`)
+      expect(log.errors[0]).to.include(`is slow to ${part}`)
     }
   })
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { backoff } from '../../../../src/cluster/discovery/pull.js'
+import { backoff } from '../../src/util/backoff.js'
 
 describe('the pause before another attempt', () => {
   it('lies between half the cap and the cap, which doubles up to the limit', () => {

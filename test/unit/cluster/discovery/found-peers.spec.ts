@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { multiaddr } from '@multiformats/multiaddr'
-import { FoundPeers } from '../../../../src/cluster/discovery/mdns.js'
+import { FoundPeers } from '../../../../src/cluster/discovery/found-peers.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { fakeContext } from '../../../support/fake-context.js'
 import type { FakeContext } from '../../../support/fake-context.js'
@@ -8,11 +8,11 @@ import type { FakeContext } from '../../../support/fake-context.js'
 /** The context's own id sorts before this one, and after that. */
 const [HIGHER, LOWER] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWBmAwcd4PJNJvfV89HwE48nwkRmAgo8Vy3uQEyNNHBox2']
 
-function setUp (connect?: (address: string) => void | Promise<void>): FakeContext & { clock: FakeClock, introductions: FoundPeers, found: (...addresses: string[]) => void } {
+function setUp (connect?: (address: string) => void | Promise<void>): FakeContext & { clock: FakeClock, foundPeers: FoundPeers, found: (...addresses: string[]) => void } {
   const clock = new FakeClock()
   const fake = fakeContext(connect)
-  const introductions = new FoundPeers(fake.context, clock)
-  return { ...fake, clock, introductions, found: (...addresses) => { introductions.found(addresses.map(address => multiaddr(address))) } }
+  const foundPeers = new FoundPeers(fake.context, clock)
+  return { ...fake, clock, foundPeers, found: (...addresses) => { foundPeers.found(addresses.map(address => multiaddr(address))) } }
 }
 
 describe('peers that were found', () => {
@@ -69,10 +69,10 @@ describe('peers that were found', () => {
 
   it('are left alone after stop: no timer, no dial, no word', async () => {
     const dial = Promise.withResolvers<void>()
-    const { found, clock, dialled, introductions, signals, log } = setUp(() => dial.promise)
+    const { found, clock, dialled, foundPeers, signals, log } = setUp(() => dial.promise)
     found(`/ip4/10.0.0.7/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.8/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)
     await clock.advance(0)
-    introductions.stop()
+    foundPeers.stop()
     dial.reject(new Error('aborted'))
     found(`/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)
     await clock.advance(1_000)
