@@ -13,7 +13,7 @@ const LAYERS: readonly string[][] = [
   ['integrations/'],
   ['index.ts'],
   ['api/'],
-  ['observability/', 'transport/cluster-security.ts'],
+  ['observability/'],
   ['cluster/', 'transfer/'],
   ['read/'],
   ['invalidation/', 'transfer/take-over-check.ts'],

@@ -11,17 +11,19 @@ import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
 import { listenErrorOf } from '../transport/error-texts.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
-import { GonePeers, leftoverTimers, EventLoopHold } from '../transport/leftovers.js'
+import { GonePeers } from '../transport/gone-peers.js'
+import { leftoverTimers } from '../transport/leftover-timers.js'
+import { EventLoopHold } from '../transport/event-loop-hold.js'
 import { GroupcacheService } from './groupcache-service.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
 import { tellPublicAddresses } from '../transport/public-addresses.js'
-import { meteredApart } from '../transport/traffic-meters.js'
+import { withOwnMeters } from '../transport/traffic-meters.js'
 import { newsTopicOf } from '../rpc/member-news.js'
 import { secureCluster } from '../transport/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { functionOption, optionsObject, refuse } from './validation.js'
 import { outside } from '../util/outside.js'
-import { listenByDefault, parseAddress } from '../rpc/addresses.js'
+import { listenByDefault, parseAddress } from '../transport/addresses.js'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
 import { isForRequests } from '../rpc/wire/frames.js'
@@ -128,7 +130,7 @@ export async function buildStandalone ({
     start: false,
     addresses,
     ...(privateKey === undefined ? {} : { privateKey: privateKeyOption(privateKey) }),
-    ...(metrics === undefined ? {} : { metrics: meteredApart(functionOption('metrics', metrics), isForRequests) }),
+    ...(metrics === undefined ? {} : { metrics: withOwnMeters(functionOption('metrics', metrics), isForRequests) }),
     transports: [transport],
     connectionEncrypters,
     connectionGater,

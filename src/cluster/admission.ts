@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { HandshakeRefusedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
 import { refuse } from '../api/validation.js'
-import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../rpc/addresses.js'
+import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transport/addresses.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency, putLast } from '../util/limits.js'

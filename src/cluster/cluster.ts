@@ -3,7 +3,7 @@
 
 import { PeerUnreachableError, show } from '../api/errors.js'
 import { defined } from '../api/validation.js'
-import { hostAndPort, memberAddresses, peerIdOf } from '../rpc/addresses.js'
+import { hostAndPort, memberAddresses, peerIdOf } from '../transport/addresses.js'
 import { Dialler } from '../rpc/dialler.js'
 import { TableExchange, newsTopicOf, NewsTopic } from '../rpc/member-news.js'
 import { Passage } from '../rpc/passage.js'

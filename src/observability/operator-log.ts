@@ -3,7 +3,7 @@
 // warning of Node, unless the application passes its own log. A quiet day has a handful of lines.
 
 import { isLoopback } from '../transport/ip-ranges.js'
-import { hostAndPort } from '../rpc/addresses.js'
+import { hostAndPort } from '../transport/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
 import { show, warningOf } from '../api/errors.js'
 import type { Replaced } from './member-events.js'

@@ -4,7 +4,7 @@ import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/cons
 import { ConnectionLostError, HandshakeRefusedError } from '../api/errors.js'
 import { dialQueue } from './dial-queue.js'
 import { firstOf, untilAborted } from '../util/abort-signal.js'
-import { hostAndPort, hostIn, isPeerId } from './addresses.js'
+import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'
 import { hangUp } from '../transport/yamux.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
 import { isIn, isLoopback, isPrivate } from '../transport/ip-ranges.js'

@@ -7,8 +7,6 @@ import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf } from '../api/errors.js'
 import { LeakyCount } from '../util/limits.js'
 import { isRefusal } from '../transport/error-texts.js'
-import { sendShortly } from '../transport/short-cut.js'
-import { saveWindowUpdates } from '../transport/yamux.js'
 import { Requester } from './requester.js'
 import type { Clock } from '../util/clock.js'
 import type { Way, Ways } from './ways.js'
@@ -230,8 +228,6 @@ export class Link {
       stream.abort(err)
       throw err
     }
-    saveWindowUpdates(stream)
-    sendShortly(stream)
     const requester = this.#requesterOn({ stream, via })
     this.open = requester
     this.via = via

@@ -10,7 +10,7 @@ import {
   MAX_TABLE_STREAMS
 } from '../util/constants.js'
 import { parseRecord } from '../cluster/membership/member-record.js'
-import { isPeerIdText } from './addresses.js'
+import { isPeerIdText } from '../transport/addresses.js'
 import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { cutOffAt, messagesOf, sendMessages } from './streams.js'

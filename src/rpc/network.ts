@@ -3,7 +3,7 @@
 
 import { MAX_ALL_INCOMING_BYTES, MAX_ALL_LONG_BYTES, MAX_MEMBERS } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
-import { peerIdOf } from './addresses.js'
+import { peerIdOf } from '../transport/addresses.js'
 import { FairTurns } from './fair-turns.js'
 import { within } from '../util/clock.js'
 import { PING, PROBE } from './messages/cluster.js'

@@ -1,13 +1,16 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
 import { afterPromises, nextRound, rightAfter } from '../util/clock.js'
-import { hasCopiedAll } from '../transport/short-cut.js'
 import { FrameWriter } from './wire/frame-writer.js'
+import { FastStream } from '../transport/fast-stream.js'
 import type { Stream } from '@libp2p/interface'
 import type { ByteBudget } from './wire/byte-budget.js'
+import type { BytesOrList } from '../transport/fast-path.js'
 
 /** What an outbox reports to the end of the stream that it belongs to. */
 export interface OutboxOwner {
+  /** Gets what the stream receives. */
+  readonly onData: (data: BytesOrList) => void
   /** The stream cannot be written to any more. */
   close (err: Error): void
   /** What was written has been handed to the transport. */
@@ -18,7 +21,7 @@ export interface OutboxOwner {
 
 export class Outbox {
   readonly frames: FrameWriter
-  readonly #stream: Stream
+  readonly #fast: FastStream
   readonly #owner: OutboxOwner
   /** Requests written since the last flush. */
   #written = 0
@@ -29,7 +32,7 @@ export class Outbox {
   /** @param budget - for large values; shared by all streams of the node */
   constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget) {
     this.frames = new FrameWriter(budget)
-    this.#stream = stream
+    this.#fast = new FastStream(stream, owner.onData)
     this.#owner = owner
     // the stream sends its own buffer in a microtask; our frames must come after that
     stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
@@ -39,7 +42,7 @@ export class Outbox {
    * Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame.
    */
   get waiting (): number {
-    return this.frames.byteLength + this.#stream.writeBufferLength
+    return this.frames.byteLength + this.#fast.stream.writeBufferLength
   }
 
   /** To be called after each request: sends when this tick's work is done, or when `most` requests wait. */
@@ -73,8 +76,8 @@ export class Outbox {
     if (this.#isBlocked || this.frames.byteLength + this.frames.long.byteLength === 0) return
     try {
       // 'drain' comes in a later tick than the send that asked for it
-      this.#isBlocked = !this.#stream.send(this.frames.take())
-      if (hasCopiedAll(this.#stream)) this.frames.rewind()
+      this.#isBlocked = !this.#fast.send(this.frames.take())
+      if (this.#fast.hasCopiedAll) this.frames.rewind()
       this.#owner.onSent?.()
       if (this.frames.long.byteLength > 0) this.#flushLater()
     } catch (err) {
@@ -93,7 +96,7 @@ export class Outbox {
   }
 
   #onDrain (): void {
-    if (this.#isBlocked && this.#stream.writeBufferLength === 0) {
+    if (this.#isBlocked && this.#fast.stream.writeBufferLength === 0) {
       this.#isBlocked = false
       this.flush()
     }

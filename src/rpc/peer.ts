@@ -4,8 +4,6 @@ import { AbortError, UnsupportedProtocolError } from '@libp2p/interface'
 import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../api/errors.js'
 import { rightAfter, within } from '../util/clock.js'
-import { sendShortly } from '../transport/short-cut.js'
-import { saveWindowUpdates } from '../transport/yamux.js'
 import { PING, PROBE } from './messages/cluster.js'
 import { Link } from './link.js'
 import { LargePacketsLostError } from './port.js'
@@ -452,8 +450,6 @@ export class Peer implements Other {
     if (stream.status !== 'open') return
     const contactBefore = this.lastContact
     this.reached()
-    saveWindowUpdates(stream)
-    sendShortly(stream)
     const { onPeer, onStream } = this.#settings
     const responder: Responder = new Responder({
       stream,
@@ -495,7 +491,9 @@ export class Peer implements Other {
    * matters, such as a stream or a lease.
    */
   get silentSince (): number | undefined {
-    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#settings.clock.now()) return undefined
+    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#settings.clock.now()) {
+      return undefined
+    }
     return this.#heardAt
   }
 }

@@ -6,7 +6,7 @@
 
 import { rightAfter, within } from '../util/clock.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../api/errors.js'
-import { parsePeerId } from './addresses.js'
+import { parsePeerId } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'

@@ -10,7 +10,6 @@ import { INDEX_BITS, notOpen } from './pending-request.js'
 import { Outbox } from './outbox.js'
 import { PING } from './messages/cluster.js'
 import { Watchdog } from './watchdog.js'
-import { listenShortly } from '../transport/short-cut.js'
 import type { Clock } from '../util/clock.js'
 import type { Observer } from '../observability/tracing.js'
 import type { Stream, PeerId } from '@libp2p/interface'
@@ -19,6 +18,7 @@ import type { Failure } from './wire/frames.js'
 import type { Message } from './messages/message.js'
 import type { PendingRequest } from './pending-request.js'
 import type { Watched } from './watchdog.js'
+import type { BytesOrList } from '../transport/fast-path.js'
 
 /** What the asking ends of all streams of a node have in common. */
 export interface RequesterSettings {
@@ -83,7 +83,6 @@ export class Requester implements Watched {
     this.#watchdog = new Watchdog(this, clock, timeout)
     this.#outbox = new Outbox(stream, this, outgoing)
     this.#reader = new FrameReader(incoming, (id, failure) => { this.#onAnswer(id, failure) })
-    listenShortly(stream, ({ data }) => { this.#onData(data) })
     const lost = (): void => { this.close(new ConnectionLostError('the peer closed the stream')) }
     for (const end of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(end, lost)
   }
@@ -186,7 +185,7 @@ export class Requester implements Watched {
     request.reject(err)
   }
 
-  #onData (data: Uint8Array | Iterable<Uint8Array>): void {
+  readonly onData = (data: BytesOrList): void => {
     const now = this.#watchdog.quietSince = this.#settings.clock.now()
     this.#usual = Math.max(this.#usual, this.#slots.length - this.#freeSlots.length)
     const answered: PendingRequest[] = this.#answered = []

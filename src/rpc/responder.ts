@@ -12,7 +12,6 @@ import { FrameReader } from './wire/frame-reader.js'
 import { FrameType, idOf, maxTagsOn, readBare, readGet, readTrace } from './wire/frames.js'
 import { Outbox } from './outbox.js'
 import { ServedGet } from './served-get.js'
-import { listenShortly } from '../transport/short-cut.js'
 import { readFrame, writeFrame } from './messages/message.js'
 import { toFailure } from './wire/remote-failure.js'
 import type { Clock } from '../util/clock.js'
@@ -24,6 +23,7 @@ import type { Message } from './messages/message.js'
 import type { OutboxOwner } from './outbox.js'
 import type { ReplyStream } from './served-get.js'
 import type { RequestQuota, RequestQuotas } from './request-quota.js'
+import type { BytesOrList } from '../transport/fast-path.js'
 
 /** What the answering ends of all streams of a node have in common. */
 export interface ResponderSettings {
@@ -108,12 +108,6 @@ export class Responder implements ReplyStream, OutboxOwner {
       () => { this.#onReady() },
       (err: unknown) => { this.close(err instanceof Error ? err : new Error(messageOf(err))) }
     )
-    listenShortly(stream, ({ data }) => {
-      this.onSent()
-      this.#reader.add(data)
-      if (!this.#isWaiting && this.#takeTurn()) this.#waitForTurn()
-      this.#pressure.pauseIfBehind()
-    })
     const end = (): void => { this.close(new Error('the peer closed the stream')) }
     for (const event of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(event, end)
   }
@@ -134,6 +128,13 @@ export class Responder implements ReplyStream, OutboxOwner {
     this.outbox.frames.long.dropAll()
     this.#init.stream.abort(reason)
     this.#init.onClose(reason)
+  }
+
+  readonly onData = (data: BytesOrList): void => {
+    this.onSent()
+    this.#reader.add(data)
+    if (!this.#isWaiting && this.#takeTurn()) this.#waitForTurn()
+    this.#pressure.pauseIfBehind()
   }
 
   /** Notes activity on the stream, in either direction. */

@@ -49,13 +49,7 @@ const DENIALS = ['DialDeniedError', 'ConnectionInterceptedError']
  * @returns undefined when it failed for another reason: nobody is there, it did not answer, …
  */
 export function refusalReason (err: unknown): string | undefined {
-  if (err instanceof AggregateError) {
-    for (const each of err.errors) {
-      const reason = refusalReason(each)
-      if (reason !== undefined) return reason
-    }
-    return undefined
-  }
+  if (err instanceof AggregateError) return err.errors.map(refusalReason).find(reason => reason !== undefined)
   if (!(err instanceof Error)) return undefined
   if (DENIALS.includes(err.name)) return 'this node does not let it in: check that `allow` lists it'
   if (err.name !== 'EncryptionFailedError' || !HANDSHAKE_FAILURES.some(text => text.test(err.message))) return undefined

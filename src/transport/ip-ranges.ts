@@ -36,10 +36,11 @@ function ranges (...all: string[]): () => BlockList {
   return () => (list ??= listOf(all))
 }
 
-function listOf (all: string[]): BlockList {
+/** @param cidrs - such as '10.0.0.0/8' */
+export function listOf (cidrs: readonly string[]): BlockList {
   const list = new BlockList()
-  for (const range of all) {
-    const [net = '', bits] = range.split('/')
+  for (const cidr of cidrs) {
+    const [net = '', bits] = cidr.split('/')
     list.addSubnet(net, Number(bits), net.includes(':') ? 'ipv6' : 'ipv4')
   }
   return list

@@ -6,7 +6,7 @@
 // the same result, unless the lists' internals are not as expected.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { lapsed } from './lapsed.js'
+import { hasMembers, warnUnpatched } from './internals.js'
 
 /** What is relied on of `uint8arraylist` 3, beside the public interface. */
 interface KnownList {
@@ -18,7 +18,7 @@ interface KnownList {
 /** Up to this many parts, removing them one by one costs no more than counting them. */
 const FEW = 64
 
-const mended = new WeakSet<object>()
+const patched = new WeakSet<object>()
 
 /**
  * Makes lists remove many parts in one step. Call this before any data arrives.
@@ -26,10 +26,10 @@ const mended = new WeakSet<object>()
  */
 export function consumeAtOnce (List = Uint8ArrayList): void {
   const lists = List.prototype as unknown as KnownList
-  if (mended.has(lists)) return
-  mended.add(lists)
-  if (!areListsKnown(new List(Uint8Array.of(1, 2), Uint8Array.of(3)) as unknown as Partial<KnownList>)) {
-    lapsed('uint8arraylist', 'a peer that sends its messages a byte at a time can hold up this process')
+  if (patched.has(lists)) return
+  patched.add(lists)
+  if (!hasMembers(new List(Uint8Array.of(1)), { number: ['length', 'bufs.0.length'], function: ['consume'] })) {
+    warnUnpatched('uint8arraylist', 'a peer that sends its messages a byte at a time can hold up this process')
     return
   }
   const { consume } = lists
@@ -48,8 +48,4 @@ export function consumeAtOnce (List = Uint8ArrayList): void {
 function wholeParts (parts: readonly Uint8Array[], bytes: number): number {
   let left = bytes
   return parts.findIndex(part => (left -= part.length) < 0)
-}
-
-function areListsKnown ({ bufs, length, consume }: Partial<KnownList>): boolean {
-  return Array.isArray(bufs) && bufs.length === 2 && length === 3 && typeof consume === 'function'
 }

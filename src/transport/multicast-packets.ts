@@ -9,7 +9,7 @@
 // listener. It leaves these two alone if they are not as expected.
 
 import { MAX_PACKET_PARTS } from '../util/constants.js'
-import { lapsed } from './lapsed.js'
+import { warnUnpatched } from './internals.js'
 import type { MulticastDNS } from 'multicast-dns'
 import type { Socket } from 'node:dgram'
 
@@ -41,7 +41,7 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   // the package's 'listening' listener runs the first update, and sets a timer for the later ones
   const [onListening] = socket.listeners('listening')
   if (typeof update !== 'function' || onListening === undefined) {
-    lapsed('multicast-dns', 'a process that has no file descriptor left may end for it')
+    warnUnpatched('multicast-dns', 'a process that has no file descriptor left may end for it')
     return
   }
   const guarded = known.update = () => { attempt(mdns, update) }
@@ -92,22 +92,10 @@ const POINTER_MASK = 0x3fff
 /** @throws RangeError for a packet that is shorter than it says, or has more than MAX_PACKET_PARTS labels and texts */
 export function readPacket (bytes: Buffer): Packet {
   const reader = new PacketReader(bytes)
-  const [flags, questions, answers, authorities, additionals] = [2, 4, 6, 8, 10].map(at => bytes.readUInt16BE(at)) as [
-    number,
-    number,
-    number,
-    number,
-    number
-  ]
-  const packet: Packet = {
-    type: (flags & IS_RESPONSE) === 0 ? 'query' : 'response',
-    questions: reader.questions(questions),
-    answers: reader.records(answers),
-    additionals: []
-  }
-  reader.records(authorities)
-  packet.additionals = reader.records(additionals)
-  return packet
+  const type = (bytes.readUInt16BE(2) & IS_RESPONSE) === 0 ? 'query' : 'response'
+  const questions = reader.questions(bytes.readUInt16BE(4))
+  const [answers = [], , additionals = []] = [6, 8, 10].map(at => reader.records(bytes.readUInt16BE(at)))
+  return { type, questions, answers, additionals }
 }
 
 class PacketReader {
@@ -115,7 +103,7 @@ class PacketReader {
   #at = HEADER_BYTES
   /**
    * Counts every read of a label or text, repeats included: names may point to the same labels again and again, or in a
-   * circle.
+   * cycle.
    */
   #parts = 0
 

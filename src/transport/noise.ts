@@ -7,8 +7,10 @@
 import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
 import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
 import { getCiphers } from 'node:crypto'
-import { lapsed } from './lapsed.js'
+import { hasMembers, warnUnpatched } from './internals.js'
+import { NoiseMessages } from './noise-messages.js'
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
+import type { Uint8ArrayList } from 'uint8arraylist'
 import type { ICryptoInterface } from '@libp2p/noise'
 
 /** The largest Noise message, with its length. Longer data holds several messages, and is not worth copying. */
@@ -18,19 +20,21 @@ export class LeanEncrypter implements ConnectionEncrypter {
   readonly [Symbol.toStringTag] = 'groupcache/lean-encrypter'
   readonly [serviceCapabilities] = ['@libp2p/connection-encryption']
   readonly protocol: string
+  // private at run time, too: it may hold the prologue of a secret, and util.inspect shows fields that are not private
   readonly #encrypter: ConnectionEncrypter
 
-  constructor (encrypter: ConnectionEncrypter) {
-    this.protocol = encrypter.protocol
+  /** @param protocol - the id under which the two ends agree on it */
+  constructor (encrypter: ConnectionEncrypter, protocol = encrypter.protocol) {
+    this.protocol = protocol
     this.#encrypter = encrypter
   }
 
   async secureOutbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
-    return quiet(await this.#encrypter.secureOutbound(joining(connection), options))
+    return withOwnDecoder(await this.#encrypter.secureOutbound(joining(connection), options))
   }
 
   async secureInbound (connection: MessageStream, options?: SecureConnectionOptions): Promise<SecuredConnection> {
-    return quiet(await this.#encrypter.secureInbound(joining(connection), options))
+    return withOwnDecoder(await this.#encrypter.secureInbound(joining(connection), options))
   }
 }
 
@@ -51,117 +55,29 @@ function joining (connection: MessageStream): MessageStream {
  * @throws StreamStateError when the connection has closed already: libp2p would give it a multiplexer that never learns
  * of the close.
  */
-function quiet (secured: SecuredConnection): SecuredConnection {
+function withOwnDecoder (secured: SecuredConnection): SecuredConnection {
   // 1. the end of the handshake and what follows it come at once; 2. that cannot be decrypted
   if (secured.connection.status !== 'open') throw new StreamStateError('the connection closed as its handshake ended')
-  decodeQuietly(secured.connection)
+  replaceDecoder(secured.connection)
   return secured
 }
 
-// ---- the decoder ----
-//
-// The decoder finds the messages in the bytes that a Noise connection receives: length u16 · message. Noise's own
-// decoder detects the end of its input by an exception, one for each read, and splits lists even if they have one part.
-// The exceptions alone take 6 % of the time of an owner that answers many small requests.
-//
-// Noise has no option for that. So this code replaces the decoder of each connection, unless Noise's internals are not
-// as expected.
-
-/** What is relied on of `@libp2p/noise` 17, beside the public interface. */
-interface NoiseStream {
-  decoder: Decoder & {
-    /** What was received and is no whole message yet. */
-    buffer: Iterable<Uint8Array> & { byteLength: number }
-  }
-}
-
-interface Decoder { decode: (data: Received) => Iterable<Uint8Array> }
-
-type Received = Uint8Array | Iterable<Uint8Array>
-
-/** @returns whether the connection's internals are as expected, so that the decoder was replaced */
-export function decodeQuietly (connection: MessageStream): boolean {
-  const noise = connection as Partial<NoiseStream>
-  if (!isKnown(noise)) {
-    lapsed('@libp2p/noise', 'small requests cost some percent more')
+/**
+ * Replaces Noise's decoder by {@link NoiseMessages}, for which Noise has no option.
+ * @returns whether the internals of `@libp2p/noise` 17 are as expected, so that the decoder was replaced
+ */
+export function replaceDecoder (connection: MessageStream): boolean {
+  const members = { function: ['decoder.decode', 'decoder.buffer.subarray'] }
+  if (!hasMembers<{ decoder: { buffer: Uint8ArrayList } }>(connection, members)) {
+    warnUnpatched('@libp2p/noise', 'small requests cost some percent more')
     return false
   }
-  const messages = new NoiseMessages()
-  messages.decode(noise.decoder.buffer)
-  Object.assign(noise, { decoder: messages })
+  const decoder = new NoiseMessages()
+  // what was received and is no whole message yet
+  decoder.decode(connection.decoder.buffer.subarray())
+  Object.assign(connection, { decoder })
   return true
 }
-
-function isKnown (connection: Partial<NoiseStream>): connection is NoiseStream {
-  const { decoder } = connection
-  return (
-    typeof decoder?.decode === 'function' &&
-    typeof decoder.buffer?.byteLength === 'number' &&
-    typeof decoder.buffer[Symbol.iterator] === 'function'
-  )
-}
-
-export class NoiseMessages implements Decoder {
-  /**
-   * True if no partial message is buffered, so the next byte begins a message. A field, not a getter, to save readers a
-   * call.
-   */
-  isBetween = true
-  /** The first byte of a length whose second one has not come. */
-  #highByte: number | undefined
-  /** A message of which the first `#filled` bytes have come. */
-  #partial: Uint8Array | undefined
-  #filled = 0
-
-  /** @returns the messages that are whole now: views of what was received, where they came in one piece */
-  decode (data: Received): Uint8Array[] {
-    const messages: Uint8Array[] = []
-    if (data instanceof Uint8Array) this.#read(data, messages)
-    else for (const part of data) this.#read(part, messages)
-    this.isBetween = this.#highByte === undefined && this.#partial === undefined
-    return messages
-  }
-
-  #read (bytes: Uint8Array, messages: Uint8Array[]): void {
-    let at = 0
-    while (at < bytes.length) {
-      if (this.#partial !== undefined) {
-        at += this.#fill(this.#partial, bytes.subarray(at), messages)
-        continue
-      }
-      if (this.#highByte === undefined) {
-        this.#highByte = bytes[at++]
-        continue
-      }
-      const length = (this.#highByte << 8) | (bytes[at++] as number)
-      this.#highByte = undefined
-      const end = at + length
-      if (end > bytes.length) {
-        // #fill() writes every byte before it hands the message on
-        this.#partial = Buffer.allocUnsafeSlow(length)
-        this.#filled = 0
-      } else {
-        // skips empty messages
-        if (length > 0) messages.push(bytes.subarray(at, end))
-        at = end
-      }
-    }
-  }
-
-  /** @returns how many of the bytes belong to the message */
-  #fill (message: Uint8Array, bytes: Uint8Array, messages: Uint8Array[]): number {
-    const taken = Math.min(message.length - this.#filled, bytes.length)
-    message.set(bytes.subarray(0, taken), this.#filled)
-    this.#filled += taken
-    if (this.#filled === message.length) {
-      messages.push(message)
-      this.#partial = undefined
-    }
-    return taken
-  }
-}
-
-// ---- the cryptography that Noise uses ----
 
 /** Noise's option `crypto`. Its default encrypts long messages with a cipher that Bun and Node.js in FIPS mode lack. */
 export function noiseCrypto (): ICryptoInterface {

@@ -1,7 +1,7 @@
 // Adds limits that libp2p's connections lack below our streams. Yamux buffers a frame of any announced length before it
-// checks the stream's window; it queues data without limit for a peer
-// that does not read; and a stream may bring megabytes before its protocol is chosen. This file also fixes one bug:
-// a stream that is opened just when its connection closes throws where nobody can catch it, which ends the process.
+// checks the stream's window; it queues data without limit for a peer that does not read; and a stream may bring
+// megabytes before its protocol is chosen. This file also fixes one bug: a stream that is opened just when its
+// connection closes throws where nobody can catch it, which ends the process.
 //
 // libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their
 // internals are as expected. Otherwise, with another muxer for example, it touches nothing.
@@ -9,10 +9,14 @@
 import { MAX_CONNECTION_BYTES } from '../util/constants.js'
 import { ProtocolViolationError } from '../api/errors.js'
 import { limitNegotiation } from './early-limits.js'
-import { lapsed } from './lapsed.js'
-import { shortenWay } from './short-cut.js'
+import { hasMembers, warnUnpatched } from './internals.js'
+import { FastPath } from './fast-path.js'
+import { fastPaths } from './fast-stream.js'
 import type { NegotiationLimits } from './early-limits.js'
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Uint8ArrayList } from 'uint8arraylist'
+import type { Members } from './internals.js'
+import type { StreamLayer } from './fast-path.js'
 
 /** What is relied on of `libp2p` 3, `@libp2p/yamux` 8 and `@libp2p/utils` 7, beside the public interface. */
 interface KnownConnection {
@@ -27,8 +31,19 @@ interface KnownConnection {
     _newStream: (...args: unknown[]) => Stream
     streams: Stream[]
     /** Holds the received bytes of an incomplete frame. */
-    decoder: { buffer: { byteLength: number, subarray: (start: number, end: number) => Uint8Array } }
+    decoder: { buffer: Uint8ArrayList }
   }
+}
+
+const CONNECTION: Members = {
+  object: ['maConn', 'muxer.maConn'],
+  number: ['muxer.streams.length', 'muxer.decoder.buffer.length'],
+  function: [
+    'muxer.send',
+    'muxer.onData',
+    'muxer._newStream',
+    'muxer.decoder.buffer.subarray'
+  ]
 }
 
 /** A connection that aborts itself when more than `maxWriteBufferLength` bytes wait to be written. */
@@ -63,10 +78,10 @@ export interface Limits extends NegotiationLimits {
 
 /** @returns whether the connection's internals are as expected, so that the limits apply */
 export function limitConnection (connection: Connection, { isNew, isHandled, onExcess }: Limits): boolean {
-  const known = connection as unknown as Partial<KnownConnection>
-  if (!isKnown(known)) {
+  const known: unknown = connection
+  if (!hasMembers<KnownConnection>(known, CONNECTION)) {
     if (connection.multiplexer === '/yamux/1.0.0') {
-      lapsed('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
+      warnUnpatched('@libp2p/yamux', 'frames, pings and streams of the multiplexer are not limited')
     }
     return false
   }
@@ -76,11 +91,21 @@ export function limitConnection (connection: Connection, { isNew, isHandled, onE
   }, { once: true })
   // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait
   // for it
-  connection.addEventListener('close', () => { known.maConn?.socket?.destroy?.() }, { once: true })
+  connection.addEventListener('close', () => { known.maConn.socket?.destroy?.() }, { once: true })
   limitFrames(known.muxer, onExcess)
   guardSend(known.muxer, connection)
-  limitStreams(known.muxer, isNew, { isHandled, onExcess })
-  shortenWay(connection)
+  const { muxer } = known
+  const fastPath = FastPath.of(connection)
+  const patch = (stream: Stream): Stream => {
+    limitNegotiation(stream, { isHandled, onExcess })
+    saveWindowUpdates(stream)
+    if (fastPath !== undefined) fastPaths.set(stream, fastPath)
+    return stream
+  }
+  const newStream = muxer._newStream.bind(muxer)
+  muxer._newStream = (...args) => patch(newStream(...args))
+  // libp2p has created these streams already, but has not read from them yet
+  if (isNew) muxer.streams.forEach(patch)
   return true
 }
 
@@ -95,9 +120,9 @@ function limitFrames (muxer: KnownConnection['muxer'], onExcess: (err: ProtocolV
       if (err instanceof ProtocolViolationError) onExcess(err)
       throw err
     }
-    if (decoder.buffer.byteLength < HEADER_BYTES) return
-    const header = decoder.buffer.subarray(0, HEADER_BYTES)
-    const length = new DataView(header.buffer, header.byteOffset).getUint32(LENGTH_AT)
+    if (decoder.buffer.length < HEADER_BYTES) return
+    const header = Buffer.from(decoder.buffer.subarray(0, HEADER_BYTES))
+    const length = header.readUInt32BE(LENGTH_AT)
     if (header[TYPE_AT] !== DATA || length <= most) return
     const err = new ProtocolViolationError(
       `a frame of the multiplexer that announces ${length} bytes, expected at most ${most}`
@@ -128,47 +153,10 @@ function guardSend (muxer: KnownConnection['muxer'], connection: Connection): vo
   }
 }
 
-function limitStreams (muxer: KnownConnection['muxer'], isNew: boolean, limits: NegotiationLimits): void {
-  const newStream = muxer._newStream.bind(muxer)
-  muxer._newStream = (...args) => {
-    const stream = newStream(...args)
-    limitNegotiation(stream, limits)
-    saveWindowUpdates(stream)
-    return stream
-  }
-  // libp2p has created these streams already, but has not read from them yet
-  if (isNew) for (const stream of muxer.streams) limitNegotiation(stream, limits)
-}
-
-function isKnown (connection: Partial<KnownConnection>): connection is KnownConnection {
-  const { maConn, muxer } = connection
-  return (
-    maConn !== undefined &&
-    typeof muxer?.maConn === 'object' &&
-    typeof muxer.send === 'function' &&
-    typeof muxer.onData === 'function' &&
-    typeof muxer._newStream === 'function' &&
-    Array.isArray(muxer.streams) &&
-    typeof muxer.decoder?.buffer?.byteLength === 'number' &&
-    typeof muxer.decoder.buffer.subarray === 'function'
-  )
-}
-
 // ---- updates of the window ----
 
-/** What is relied on of `@libp2p/yamux` 8, beside the public interface. */
-interface YamuxStream {
-  /** 0 = the stream's next frame opens it at the other end. */
-  state: number
-  /** Bytes that the other end may have under way in all, and those of them that it may still send. */
-  recvWindow: number
-  recvWindowCapacity: number
-  /** Gives the other end the whole window again, unless that would change nothing. */
-  sendWindowUpdate: () => void
-}
-
+/** The state of a stream whose next frame opens it at the other end. */
 const INIT = 0
-const saving = new WeakSet<Stream>()
 
 /**
  * Yamux sends a window update for every frame that it reads. Each update is encrypted, written and read like any other
@@ -178,27 +166,19 @@ const saving = new WeakSet<Stream>()
  * @returns whether the stream's internals are as expected, so that the patch applies
  */
 export function saveWindowUpdates (stream: Stream): boolean {
-  const yamux = stream as Partial<YamuxStream>
-  if (!isKnownStream(yamux)) {
-    if (stream.constructor.name === 'YamuxStream') lapsed('@libp2p/yamux', 'small requests cost up to twice as much')
+  const yamux: unknown = stream
+  const members = { number: ['state', 'recvWindow', 'recvWindowCapacity'], function: ['sendWindowUpdate'] }
+  if (!hasMembers<StreamLayer>(yamux, members)) {
+    if (stream.constructor.name === 'YamuxStream') {
+      warnUnpatched('@libp2p/yamux', 'small requests cost up to twice as much')
+    }
     return false
   }
-  if (saving.has(stream)) return true
-  saving.add(stream)
   const sendWindowUpdate = yamux.sendWindowUpdate.bind(yamux)
   yamux.sendWindowUpdate = () => {
     if (yamux.state === INIT || yamux.recvWindowCapacity <= yamux.recvWindow / 2) sendWindowUpdate()
   }
   return true
-}
-
-function isKnownStream (stream: Partial<YamuxStream>): stream is YamuxStream {
-  return (
-    typeof stream.state === 'number' &&
-    typeof stream.sendWindowUpdate === 'function' &&
-    typeof stream.recvWindow === 'number' &&
-    typeof stream.recvWindowCapacity === 'number'
-  )
 }
 
 /**

@@ -59,7 +59,7 @@ describe('a connection', () => {
   })
 
   it('may have frames of 16 MiB where Yamux has the window that it has by itself', () => {
-    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { byteLength: 12, subarray: () => header(1, length) } } }
+    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { length: 12, subarray: () => header(1, length) } } }
     let length = 16 * 1024 * 1024
     expect(limitConnection({ maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection, NO_LIMITS)).to.equal(true)
     const { onData } = muxer as { onData: (data: Uint8Array) => void }

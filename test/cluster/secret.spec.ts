@@ -12,7 +12,8 @@ import { connect } from 'node:net'
 import { inspect } from 'node:util'
 import { systemClock, within } from '../../src/util/clock.js'
 import { HandshakeRefusedError, bootstrap, clusterSecurity, gossipsubSettings, groupcache } from '../../src/index.js'
-import { KeyedNoise, stretch } from '../../src/transport/cluster-security.js'
+import { keyedNoise } from '../../src/transport/cluster-security.js'
+import { stretch } from '../../src/transport/secret.js'
 import { FLEETING_BURST } from '../../src/util/constants.js'
 import { SteadyGets } from '../support/steady-gets.js'
 import { addressOf, startCluster, startManual, startNode, stopNodes } from '../support/nodes.js'
@@ -69,8 +70,8 @@ describe('a cluster with a secret', () => {
         await libp2p.stop()
       }
     }
-    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue }, {}))).to.equal('open')
-    expect(await outcomeWith(components => new KeyedNoise(components, { id, prologue: new Uint8Array(32) }, {}))).to.equal('EncryptionFailedError')
+    expect(await outcomeWith(components => keyedNoise(components, { id, prologue }))).to.equal('open')
+    expect(await outcomeWith(components => keyedNoise(components, { id, prologue: new Uint8Array(32) }))).to.equal('EncryptionFailedError')
     const plain = (components: NoiseComponents): ConnectionEncrypter => Object.assign(noise()(components), { protocol: encryptersOf(node.libp2p)[0] as string })
     expect(await outcomeWith(plain)).to.equal('EncryptionFailedError')
   })

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { argumentsOf } from '../support/program.js'
-import { lapsed } from '../../src/transport/lapsed.js'
+import { warnUnpatched } from '../../src/transport/internals.js'
 import { until } from '../support/until.js'
 
 describe('the dependencies', () => {
@@ -19,7 +19,7 @@ describe('the dependencies', () => {
     const listen = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', listen)
     try {
-      for (let i = 0; i < 2; i++) lapsed('@libp2p/gossipsub', 'a patch is skipped')
+      for (let i = 0; i < 2; i++) warnUnpatched('@libp2p/gossipsub', 'a patch is skipped')
       await until(() => warnings.length > 0)
       expect(warnings.map(({ code, message }) => [code, message.split(':')[0]])).to.deep.equal([['GROUPCACHE_DEPENDENCY_CHANGED', '@libp2p/gossipsub has changed inside']])
     } finally {

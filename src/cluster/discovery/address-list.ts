@@ -1,7 +1,7 @@
 // Dials a list of addresses for discovery: each address until it answers, and again when its peer is lost. An address
 // is left alone while the peer there is a member, and is retried with back-off when it does not answer.
 
-import { isName } from '../../rpc/addresses.js'
+import { isName } from '../../transport/addresses.js'
 import { backoff } from '../../util/backoff.js'
 import { FailureFilter } from '../../util/failure-filter.js'
 import type { Clock, Timer } from '../../util/clock.js'

@@ -1,6 +1,6 @@
 // Connects to the peers that multicast DNS has found.
 
-import { parsePeerId, peerIdIn } from '../../rpc/addresses.js'
+import { parsePeerId, peerIdIn } from '../../transport/addresses.js'
 import { DialOrder } from '../../rpc/dialler.js'
 import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../../util/constants.js'
 import { Concurrency } from '../../util/limits.js'

@@ -1,7 +1,7 @@
 // Parses the lists of addresses that the user and discovery sources supply.
 
 import { messageOf, show } from '../../api/errors.js'
-import { parseAddress } from '../../rpc/addresses.js'
+import { parseAddress } from '../../transport/addresses.js'
 import { MAX_LISTED_ADDRESSES } from '../../util/constants.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -53,7 +53,7 @@ export class FrameReader {
       const at = this.#at
       if (at === chunk.length) {
         const next = this.#queue.shift()
-        this.#chunk = next === undefined ? NOTHING : Buffer.from(next.buffer, next.byteOffset, next.byteLength)
+        this.#chunk = next === undefined ? NOTHING : Buffer.from(next.buffer, next.byteOffset, next.length)
         this.#at = 0
         if (next === undefined) return undefined
         continue

@@ -12,7 +12,7 @@ import {
   ValueTooLargeError,
   messageOf
 } from '../../api/errors.js'
-import { parsePeerId } from '../addresses.js'
+import { parsePeerId } from '../../transport/addresses.js'
 import { messagePack } from '../../store/codec/message-pack.js'
 import { MAX_DETAILS_BYTES, Status } from './frames.js'
 import type { HttpFields } from '../../api/errors.js'

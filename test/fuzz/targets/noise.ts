@@ -1,7 +1,7 @@
 // What a Noise connection receives, taken apart: the messages are the same wherever it is cut.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { NoiseMessages } from '../../../src/transport/noise.js'
+import { NoiseMessages } from '../../../src/transport/noise-messages.js'
 import { cut, hostile } from '../mutate.js'
 import { must } from '../target.js'
 import type { Random } from '../random.js'

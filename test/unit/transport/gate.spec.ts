@@ -2,7 +2,8 @@ import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../../../src/util/constants.js'
-import { Fleeting, Gate, RefusalLog } from '../../../src/transport/cluster-security.js'
+import { Gate } from '../../../src/transport/gate.js'
+import { RefusalLog } from '../../../src/transport/refusal-log.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import type { FakeLog } from '../../support/fake-log.js'
@@ -198,31 +199,44 @@ describe('the gate', () => {
 const DAY = 24 * 3_600_000
 
 describe('connections that come to nothing', () => {
+  /** @returns whether the gate let the connection begin */
+  function waste (gate: Gate, host: string): boolean {
+    const connection = new FakeConnection(1, host) as FakeConnection & MultiaddrConnection
+    if (gate.connectionGater.denyInboundConnection?.(connection) === true) return false
+    connection.onData(new Uint8Array(1))
+    connection.close()
+    return true
+  }
+
+  function exhaust (gate: Gate, host: string): number {
+    let tries = 0
+    while (waste(gate, host)) tries++
+    return tries
+  }
+
   it('are forgotten with time, and never saved up for', async () => {
     const clock = new FakeClock()
-    const fleeting = new Fleeting(clock)
-    const tries = (): number => {
-      let n = 0
-      for (; fleeting.mayTry('a'); n++) fleeting.note('a')
-      return n
-    }
-    expect(tries()).to.equal(FLEETING_BURST)
+    const gate = new Gate(undefined, clock)
+    expect(exhaust(gate, '10.0.0.1')).to.equal(FLEETING_BURST)
     await clock.advance(DAY)
-    expect(tries()).to.equal(FLEETING_BURST)
+    const underWay = Array.from({ length: 100 }, (_, port) => arrives(gate, port, '10.0.0.1'))
+    expect(exhaust(gate, '10.0.0.1')).to.equal(FLEETING_BURST)
     // those that were under way at the end are no debt
-    for (let i = 0; i < 1_000; i++) fleeting.note('a')
+    for (const connection of underWay) {
+      connection.onData(new Uint8Array(1))
+      connection.close()
+    }
     await clock.advance(250)
-    expect(tries()).to.equal(1)
+    expect(exhaust(gate, '10.0.0.1')).to.equal(1)
   })
 
   it('are remembered of a bounded number of hosts, the latest', () => {
-    const fleeting = new Fleeting(new FakeClock())
-    const exhaust = (host: string): void => { for (let i = 0; i < FLEETING_BURST; i++) fleeting.note(host) }
-    exhaust('first')
-    for (let i = 1; i < MAX_FLEETING_HOSTS; i++) fleeting.note(`host-${i}`)
-    expect(fleeting.mayTry('first')).to.equal(false)
-    fleeting.note('one more')
-    expect(fleeting.mayTry('first')).to.equal(true)
+    const gate = new Gate(undefined, new FakeClock())
+    exhaust(gate, '10.0.0.1')
+    for (let i = 1; i < MAX_FLEETING_HOSTS; i++) waste(gate, `10.1.${i >> 8}.${i & 255}`)
+    expect(waste(gate, '10.0.0.1')).to.equal(false)
+    waste(gate, '10.0.0.2')
+    expect(waste(gate, '10.0.0.1')).to.equal(true)
   })
 })
 

@@ -1,9 +1,9 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { GonePeers, SWEEP_INTERVAL } from '../../../src/transport/leftovers.js'
+import { GonePeers, SWEEP_INTERVAL } from '../../../src/transport/gone-peers.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { A, B, C } from '../cluster/view-fixture.js'
-import type { GonePeersInit } from '../../../src/transport/leftovers.js'
+import type { GonePeersInit } from '../../../src/transport/gone-peers.js'
 
 function start (): { clock: FakeClock, gone: GonePeers, stored: Set<string>, present: Set<string>, errors: unknown[], fail: (err: Error | undefined) => void } {
   const clock = new FakeClock()

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import * as fc from 'fast-check'
 import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../../../src/util/constants.js'
-import { Negotiation } from '../../../src/transport/early-limits.js'
+import { Negotiation } from '../../../src/transport/negotiation.js'
+import * as fc from 'fast-check'
 
 const HEADER = '/multistream/1.0.0'
 

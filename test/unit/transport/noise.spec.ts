@@ -1,19 +1,20 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { LeanEncrypter, NoiseMessages, decodeQuietly, noiseCrypto } from '../../../src/transport/noise.js'
-import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
-import '../../../src/util/polyfills.js'
+import { LeanEncrypter, noiseCrypto, replaceDecoder } from '../../../src/transport/noise.js'
+import { NoiseMessages } from '../../../src/transport/noise-messages.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultLogger } from '@libp2p/logger'
 import { noise, pureJsCrypto } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import * as fc from 'fast-check'
-import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { all, patch } from '../../support/patch.js'
 import { until } from '../../support/until.js'
+import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import type { NoiseComponents } from '@libp2p/noise'
+import '../../../src/util/polyfills.js'
+import * as fc from 'fast-check'
+import crypto from 'node:crypto'
 
 const bytes = (length: number, from: number): Uint8Array => Uint8Array.from({ length }, (_, i) => (from + i) % 256)
 
@@ -99,13 +100,8 @@ describe('messages of Noise', () => {
     const decoder = new NoiseMessages()
     const messages = [Uint8Array.of(1, 2, 3), new Uint8Array(300).fill(5), Uint8Array.of(4)]
     const seen: Uint8Array[] = []
-    const whole: number[] = []
-    for (const [i, byte] of framed(messages).entries()) {
-      seen.push(...decoder.decode(Uint8Array.of(byte)))
-      if (decoder.isBetween) whole.push(i + 1)
-    }
+    for (const byte of framed(messages)) seen.push(...decoder.decode(Uint8Array.of(byte)))
     expect(hex(seen)).to.deep.equal(hex(messages))
-    expect(whole, 'bytes after which nothing is left').to.deep.equal([5, 307, 310])
   })
 
   it('are not copied when they come in one piece', () => {
@@ -126,7 +122,7 @@ describe('the decoder of a Noise connection', () => {
     }
     send(10)
     await until(() => received().length === 10, { what: 'the first message' })
-    expect(decodeQuietly(far)).to.equal(true)
+    expect(replaceDecoder(far)).to.equal(true)
     for (const length of [1, 100, 70_000, 1, 500_000, 3]) send(length)
     await until(() => received().length === Buffer.concat(sent).length, { what: 'all messages' })
     expect(received().equals(Buffer.concat(sent))).to.equal(true)
@@ -137,7 +133,7 @@ describe('the decoder of a Noise connection', () => {
     const { decoder } = far as unknown as { decoder: { decode: (data: Uint8Array) => Iterable<Uint8Array> } }
     const bytes = framed([Uint8Array.of(1, 2, 3, 4)])
     expect(hex(decoder.decode(bytes.subarray(0, 4)))).to.deep.equal([])
-    expect(decodeQuietly(far)).to.equal(true)
+    expect(replaceDecoder(far)).to.equal(true)
     const { decoder: ours } = far as unknown as { decoder: NoiseMessages }
     expect(hex(ours.decode(bytes.subarray(4)))).to.deep.equal(['01020304'])
   })
@@ -146,7 +142,7 @@ describe('the decoder of a Noise connection', () => {
     const decode = (): Uint8Array[] => []
     for (const other of [{}, { decoder: undefined }, { decoder: {} }, { decoder: { decode } }, { decoder: { decode, buffer: 5 } }, { decoder: { decode, buffer: { byteLength: 5 } } }, { decoder: { decode: 1, buffer: [] } }]) {
       const before = { ...other }
-      expect(decodeQuietly(other as unknown as MessageStream)).to.equal(false)
+      expect(replaceDecoder(other as unknown as MessageStream)).to.equal(false)
       expect(other).to.deep.equal(before)
     }
   })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { clusterSecurity } from '../../../src/index.js'
-import { secretsOption, stretch } from '../../../src/transport/cluster-security.js'
+import { secretsOption, stretch } from '../../../src/transport/secret.js'
 import { rejection, thrownBy } from '../../support/thrown.js'
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')

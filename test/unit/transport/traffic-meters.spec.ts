@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/util/clock.js'
-import { meteredApart } from '../../../src/transport/traffic-meters.js'
+import { withOwnMeters } from '../../../src/transport/traffic-meters.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { Metrics, Stream } from '@libp2p/interface'
 
@@ -10,8 +10,9 @@ describe('the meters of traffic', () => {
     const original = Object.getOwnPropertyDescriptors(systemClock)
     let ticks = 0
     systemClock.setTimeout = (task, ms) => clock.setTimeout(() => { ticks++; task() }, ms)
+    systemClock.clearTimeout = timer => { clock.clearTimeout(timer) }
     try {
-      const metrics = meteredApart(() => ({ trackProtocolStream: () => {} }) as unknown as Metrics, () => true)({})
+      const metrics = withOwnMeters(() => ({ trackProtocolStream: () => {} }) as unknown as Metrics, () => true)({})
       let stream = new EventTarget()
       for (let i = 0; i < 5; i++) {
         stream.dispatchEvent(new Event('close'))
@@ -21,7 +22,7 @@ describe('the meters of traffic', () => {
       await clock.advance(3_000)
       stream.dispatchEvent(new Event('close'))
       await clock.advance(60_000)
-      expect(ticks).to.equal(4)
+      expect(ticks).to.equal(3)
     } finally {
       Object.defineProperties(systemClock, original)
     }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { toString } from 'uint8arrays/to-string'
-import { isPeerIdText, listenByDefault, parsePeerId } from '../../../src/rpc/addresses.js'
+import { isPeerIdText, listenByDefault, parsePeerId } from '../../../src/transport/addresses.js'
 import type { NetworkInterfaceInfo } from 'node:os'
 
 const ED25519 = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]

@@ -1,4 +1,4 @@
-// Messages take a short way between stream and socket: over real connections, all comes as it was sent, whichever way the other end takes.
+// Messages take a fast path between stream and socket: over real connections, all comes as it was sent, whichever path the other end takes.
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
@@ -11,7 +11,8 @@ import { createLibp2p } from 'libp2p'
 import { once } from 'node:events'
 import { Registry } from 'prom-client'
 import { bytes as asBytes, groupcache } from '../../src/index.js'
-import { listenShortly, sendShortly, shortenWay } from '../../src/transport/short-cut.js'
+import { FastPath } from '../../src/transport/fast-path.js'
+import { FastStream, fastPaths } from '../../src/transport/fast-stream.js'
 import { Outbox } from '../../src/rpc/outbox.js'
 import { FrameSink } from '../support/frame-sink.js'
 import { HEAD_BYTES, idOf } from '../../src/rpc/wire/frames.js'
@@ -28,7 +29,7 @@ const FRAME_TYPE = 99
 interface Ends {
   near: Stream
   far: Stream
-  /** Messages that Noise was given by the usual way, at the near end. */
+  /** Messages that Noise was given by the usual path, at the near end. */
   usual: () => number
   connection: Connection
   sockets: { near: Socket, far: Socket }
@@ -39,10 +40,25 @@ function part (from: number, length: number): Uint8Array {
   return Uint8Array.from({ length }, (_, i) => (from + i) * 7 % 251)
 }
 
+/** Makes a stream's own `send` take the fast path. @param onData - gets what the stream receives */
+function useFastPath (stream: Stream, onData: ConstructorParameters<typeof FastStream>[1] = () => {}): void {
+  const usual = (Object.getPrototypeOf(stream) as Stream).send
+  const fast = new FastStream(stream, onData)
+  const send = (data: Parameters<Stream['send']>[0]): boolean => {
+    stream.send = usual
+    try {
+      return fast.send(data)
+    } finally {
+      stream.send = send
+    }
+  }
+  stream.send = send
+}
+
 /** Reads a stream from its beginning on. @throws at the first wrong byte */
 function readAll (stream: Stream): { readonly bytes: number } {
   const read = { bytes: 0 }
-  listenShortly(stream, ({ data }) => {
+  useFastPath(stream, data => {
     for (const bytes of data instanceof Uint8Array ? [data] : data) {
       if (Buffer.compare(bytes, part(read.bytes, bytes.length)) !== 0) throw new Error(`wrong after ${read.bytes} bytes`)
       read.bytes += bytes.length
@@ -53,7 +69,7 @@ function readAll (stream: Stream): { readonly bytes: number } {
 
 async function open (farTakesIt: boolean): Promise<Ends> {
   const a = await startNode({ cluster: 'a' })
-  // where traffic is counted, all goes the usual way
+  // where traffic is counted, all goes the usual path
   const b = await startNode({ cluster: 'b', ...(farTakesIt ? {} : { metrics: prometheusMetrics({ registry: new Registry() }) }) })
   const accepted = Promise.withResolvers<Stream>()
   await b.libp2p.handle(PROTOCOL, stream => { accepted.resolve(stream) })
@@ -68,12 +84,11 @@ async function open (farTakesIt: boolean): Promise<Ends> {
   }
   near.send(part(0, 1))
   const far = await accepted.promise
-  for (const stream of [near, far]) sendShortly(stream)
   return { near, far, connection, usual: () => usual, sockets: { near: socketOf(connection), far: socketOf(b.libp2p.getConnections()[0]) } }
 }
 
 /** As streams send that are not for requests. */
-function withoutShortWay (stream: Stream, bytes: Uint8Array): void {
+function sendUsually (stream: Stream, bytes: Uint8Array): void {
   (Object.getPrototypeOf(stream) as Stream).send.call(stream, bytes)
 }
 
@@ -93,53 +108,54 @@ function longBuffers (socket: Socket, method: 'write' | 'push', above = 10_000):
 }
 
 /** As all layers are known to be. */
-const layer = { writeBuffer: { byteLength: 0 }, readBuffer: { byteLength: 0 }, writableNeedsDrain: false, sendingData: false, writeStatus: 'writable', readStatus: 'readable', remoteWriteStatus: 'writable', onData: () => {}, listenerCount: () => 1 }
+const layer = { writeBuffer: { length: 0 }, readBuffer: { length: 0 }, writableNeedsDrain: false, sendingData: false, writeStatus: 'writable', readStatus: 'readable', remoteWriteStatus: 'writable', onData: () => {}, listenerCount: () => 1 }
 
-/** @param change - what is other than usual, of a stream, of TCP, or below Noise @returns which way a message took */
-function wayOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
+/** @param change - what is other than usual, of a stream, of TCP, or below Noise @returns which path a message took */
+function pathOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
   const took: string[] = []
-  const transport = { ...layer, socket: { write: () => took.push('short') > 0 }, ...change.tcp }
+  const transport = { ...layer, socket: { write: () => took.push('fast') > 0 }, ...change.tcp }
   const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain, decrypt: () => new Uint8Array() }, decoder: { decode: () => [] } }
-  const stream = { ...layer, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
-  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { byteLength: 0 } }, send: () => true, onData: () => {}, _newStream: () => stream }
-  shortenWay({ multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
-  sendShortly(stream as unknown as Stream)
-  ;(stream as unknown as Stream).send(part(0, 10))
+  const stream = { ...layer, addEventListener: () => {}, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
+  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { length: 0 } }, send: () => true, onData: () => {}, _newStream: () => stream }
+  const path = FastPath.of({ encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
+  if (path !== undefined) fastPaths.set(stream as unknown as Stream, path)
+  new FastStream(stream as unknown as Stream, () => {}).send(part(0, 10))
   return took
 }
 
 describe('a message of a stream', () => {
   afterEach(stopNodes)
 
-  it('takes the usual way in a private network, of which nobody is warned', async () => {
+  it('takes the usual path in a private network, of which nobody is warned', async () => {
     const warnings: Error[] = []
     const note = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', note)
-    expect(wayOf({ below: { ...layer } })).to.deep.equal(['usual'])
+    expect(pathOf({ below: { ...layer } })).to.deep.equal(['usual'])
     await new Promise(resolve => { setImmediate(resolve) })
     process.off('warning', note)
     expect(warnings).to.deep.equal([])
   })
 
-  it('takes the usual way where a layer is another one than is known, and an operator is told', async () => {
+  it('takes the usual path where a layer is another one than is known, and an operator is told', async () => {
     const warned = once(process, 'warning') as Promise<[Error & { code?: string }]>
-    const connection = { multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: { socket: {} }, muxer: {} }
-    expect(shortenWay(connection as unknown as Connection)).to.equal(false)
+    const connection = { multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: { socket: {} }, muxer: { maConn: {} } }
+    expect(FastPath.of(connection as unknown as Connection)).to.equal(undefined)
     const [warning] = await warned
     expect(warning.code).to.equal('GROUPCACHE_DEPENDENCY_CHANGED')
   })
 
-  it('takes the usual way where a stream is another one than is known: without its window more would be sent than may be', () => {
-    expect(wayOf({})).to.deep.equal(['short'])
-    expect(wayOf({ stream: { sendWindowCapacity: undefined } })).to.deep.equal(['usual'])
+  it('takes the usual path where a stream is another one than is known: without its window more would be sent than may be', () => {
+    expect(pathOf({})).to.deep.equal(['fast'])
+    expect(pathOf({ stream: { sendWindowCapacity: undefined } })).to.deep.equal(['usual'])
   })
 
-  it('takes the usual way where somebody else listens, as metrics of OpenTelemetry do: they count what passes each layer', () => {
-    expect(wayOf({ tcp: { listenerCount: () => 2 } })).to.deep.equal(['usual'])
+  it('takes the usual path where somebody else listens, as metrics of OpenTelemetry do: they count what passes each layer', () => {
+    expect(pathOf({ tcp: { listenerCount: () => 2 } })).to.deep.equal(['usual'])
   })
 
   it('leaves no garbage of what was written to the socket, or read from it', async () => {
     const { near, far, sockets } = await open(true)
+    useFastPath(near)
     const read = readAll(far)
     await until(() => read.bytes === 1)
     const [written, pushed] = [longBuffers(sockets.near, 'write'), longBuffers(sockets.far, 'push')]
@@ -154,6 +170,7 @@ describe('a message of a stream', () => {
 
   it('comes in its order after the socket was paused', async () => {
     const { near, far, sockets } = await open(true)
+    useFastPath(near)
     const read = readAll(far)
     await until(() => read.bytes === 1)
     sockets.far.pause()
@@ -172,6 +189,7 @@ describe('a message of a stream', () => {
 
   it('stays as it was written while the socket holds it back', async () => {
     const { near, far, sockets } = await open(true)
+    useFastPath(near)
     const read = readAll(far)
     await until(() => read.bytes === 1)
     sockets.near.cork()
@@ -181,15 +199,16 @@ describe('a message of a stream', () => {
     expect(far.status).to.equal('open')
   })
 
-  it('stays in order with messages that take the usual way, and with the end of the connection', async () => {
+  it('stays in order with messages that take the usual path, and with the end of the connection', async () => {
     const { near, far, connection } = await open(true)
+    useFastPath(near)
     const read = readAll(far)
     await until(() => read.bytes === 1)
-    withoutShortWay(near, part(1, 10))
+    sendUsually(near, part(1, 10))
     near.send(part(11, 10))
-    withoutShortWay(near, part(21, 10))
-    withoutShortWay(near, part(31, 20_000))
-    withoutShortWay(near, part(20_031, 10))
+    sendUsually(near, part(21, 10))
+    sendUsually(near, part(31, 20_000))
+    sendUsually(near, part(20_031, 10))
     await connection.close()
     await until(() => read.bytes === 20_041, { what: 'all has come' })
     expect(read.bytes).to.equal(20_041)
@@ -197,6 +216,7 @@ describe('a message of a stream', () => {
 
   it('stays as it came for whoever else listens to the socket', async () => {
     const { near, far, sockets } = await open(true)
+    useFastPath(near)
     const read = readAll(far)
     await until(() => read.bytes === 1)
     let heard = 0
@@ -208,18 +228,19 @@ describe('a message of a stream', () => {
 
   it('has the next frames written where those lay that have left', async () => {
     const { near } = await open(true)
-    const outbox = new Outbox(near, { close: err => { throw err } })
-    const places = new Set<number>()
-    const send = near.send.bind(near)
-    near.send = data => {
-      places.add((data as Uint8Array).byteOffset)
-      return send(data)
+    const outbox = new Outbox(near, { onData: () => {}, close: err => { throw err } })
+    const offsets = new Set<number>()
+    const take = outbox.frames.take.bind(outbox.frames)
+    outbox.frames.take = () => {
+      const data = take()
+      offsets.add((data as Uint8Array).byteOffset)
+      return data
     }
     for (let id = 0; id < 3; id++) {
       outbox.frames.frame(FRAME_TYPE, id, part(id, 100))
       outbox.flush()
     }
-    expect([...places]).to.deep.equal([0])
+    expect([...offsets]).to.deep.equal([0])
   })
 
   it('brings values of any length between nodes of an application that have Noise as it comes', async () => {
@@ -242,7 +263,7 @@ describe('a message of a stream', () => {
   })
 
   for (const farTakesIt of [true, false]) {
-    describe(`to a peer that ${farTakesIt ? 'takes the short way, too' : 'takes the usual way'}`, () => {
+    describe(`to a peer that ${farTakesIt ? 'takes the fast path, too' : 'takes the usual path'}`, () => {
       it('goes past the queues between, and comes as it was sent, beside what is long', async () => {
         const { near, far, usual } = await open(farTakesIt)
         const there = readAll(far)
@@ -252,7 +273,7 @@ describe('a message of a stream', () => {
         const random = seeded(seed)
         const before = usual()
         for (let i = 0; i < 50; i++) near.send(part(1 + i * 100, 100))
-        expect(usual() - before, 'messages that went the usual way').to.equal(0)
+        expect(usual() - before, 'messages that went the usual path').to.equal(0)
         const sent = [5_001, 0]
         for (let i = 0; i < 300; i++) {
           const side = i % 2
@@ -268,8 +289,9 @@ describe('a message of a stream', () => {
 
       it('goes past them in several frames where it is long, and stays as it came for a reader that keeps it', async () => {
         const { near, far, usual } = await open(farTakesIt)
+        useFastPath(near)
         const kept: Uint8Array[] = []
-        listenShortly(far, ({ data }) => { kept.push(...data instanceof Uint8Array ? [data] : data) })
+        useFastPath(far, data => { kept.push(...data instanceof Uint8Array ? [data] : data) })
         await until(() => kept.length === 1)
         const before = usual()
         let sent = 1
@@ -278,7 +300,7 @@ describe('a message of a stream', () => {
           const bytes = part(sent, length)
           near.send(bytes)
           expect(bytes.length).to.equal(length)
-          if (sent === 1) expect(usual() - before, 'messages that went the usual way').to.equal(0)
+          if (sent === 1) expect(usual() - before, 'messages that went the usual path').to.equal(0)
           sent += length
         }
         await until(() => kept.reduce((sum, { length }) => sum + length, 0) === sent, { what: 'all has come, and is still there' })
@@ -290,8 +312,8 @@ describe('a message of a stream', () => {
         await once(far, 'message')
         const isRight: boolean[] = []
         const reader = new FrameSink(frame => { isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0) })
-        listenShortly(far, ({ data }) => { reader.push(data) })
-        const outbox = new Outbox(near, { close: err => { throw err } })
+        useFastPath(far, data => { reader.push(data) })
+        const outbox = new Outbox(near, { onData: () => {}, close: err => { throw err } })
         // more than the window of the stream has room for
         for (let id = 0; id < 100; id++) {
           outbox.frames.frame(FRAME_TYPE, id, part(id, 10_000))
@@ -304,6 +326,7 @@ describe('a message of a stream', () => {
 
       it('waits where the other end does not read, and all comes once it does', async () => {
         const { near, far } = await open(farTakesIt)
+        useFastPath(near)
         const read = readAll(far)
         await until(() => read.bytes === 1)
         far.pause()
@@ -322,6 +345,7 @@ describe('a message of a stream', () => {
 
       it('has all come when the stream is closed behind it, and ends with it when it is reset', async () => {
         const { near, far, connection } = await open(farTakesIt)
+        useFastPath(near)
         const read = readAll(far)
         await until(() => read.bytes === 1)
         for (let i = 0; i < 100; i++) near.send(part(1 + i * 50, 50))
@@ -332,7 +356,7 @@ describe('a message of a stream', () => {
         await until(() => near.status !== 'open')
         expect(connection.status).to.equal('open')
         const next = await connection.newStream(PROTOCOL)
-        sendShortly(next)
+        useFastPath(next)
         next.send(part(0, 10))
         connection.abort(new Error('gone'))
         expect(() => next.send(part(0, 10))).to.throw()

@@ -1,0 +1,83 @@
+// Checks the `secret` option and stretches it into keys. A secret is never shown.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { hkdfSync, scrypt } from 'node:crypto'
+import { isUint8Array } from 'node:util/types'
+import { MAX_SECRETS, MIN_SECRET_BYTES } from '../util/constants.js'
+
+/**
+ * What a guess costs: about a quarter of a second and 32 MiB, as OWASP's password storage cheat sheet asks
+ * for. All nodes have to agree on these numbers: they are part of the protocol.
+ */
+const STRETCHING = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 * 1024 } as const
+const KEY_BYTES = 32
+/** The id only tells the few secrets in use apart. The prologue keeps strangers out. */
+const ID_BYTES = 8
+
+/** A stretched secret. It opens the cluster as well as the secret does, so it is never shown either. */
+export interface SecretKey {
+  /** A public id, by which two nodes find which secret they have in common. Hexadecimal. */
+  id: string
+  /** Both ends of a handshake need the same prologue. */
+  prologue: Uint8Array
+}
+
+/**
+ * Returns a copy of each secret's bytes; none if the option is undefined.
+ *
+ * @throws InvalidParametersError whose message shows the value's type and length, never its content
+ */
+export function secretsOption (value: unknown): Uint8Array[] {
+  if (value === undefined) return []
+  if (!Array.isArray(value)) return [secretOption('secret', value)]
+  if (value.length === 0 || value.length > MAX_SECRETS) {
+    throw new InvalidParametersError(
+      `secret: expected 1 to ${MAX_SECRETS} secrets in the array, got an array of ${value.length}`
+    )
+  }
+  return Array.from(value, (each, i) => secretOption(`secret ${i + 1} of ${value.length}`, each))
+}
+
+function secretOption (what: string, value: unknown): Uint8Array {
+  // all lone surrogates become the same bytes
+  const bytes =
+    typeof value === 'string' && value.isWellFormed()
+      ? Buffer.from(value)
+      : isUint8Array(value)
+        ? Uint8Array.from(value)
+        : undefined
+  if (bytes === undefined || bytes.length < MIN_SECRET_BYTES) {
+    const got = kindOf(value) + (bytes === undefined ? '' : ` of ${bytes.length} bytes`)
+    throw new InvalidParametersError(
+      `${what}: expected a well-formed string or a Uint8Array of at least ${MIN_SECRET_BYTES} bytes, got ${got}`
+    )
+  }
+  return bytes
+}
+
+/** Describes the type of a value, which is all that may be shown of a value that was meant to be a secret. */
+function kindOf (value: unknown): string {
+  if (typeof value === 'string') return value.isWellFormed() ? 'a string' : 'a string with lone surrogates'
+  if (value === null) return 'null'
+  if (Array.isArray(value)) return 'an array'
+  if (isUint8Array(value)) return 'a Uint8Array'
+  return value === undefined ? 'undefined' : `a value of type ${typeof value}`
+}
+
+/**
+ * Makes guessing expensive, by scrypt with the cluster's name as salt: nodes of another cluster do not get in with
+ * the same secret, and a search for one cluster's secret does not serve for others. Takes a quarter of a second, in
+ * another thread.
+ */
+export async function stretch (secret: Uint8Array, cluster: string): Promise<SecretKey> {
+  const key = await new Promise<Buffer>((resolve, reject) => {
+    scrypt(secret, `groupcache secret 1\0${cluster}`, KEY_BYTES, STRETCHING, (err, derived) => {
+      // Bun says undefined where Node says null
+      if (err instanceof Error) reject(err)
+      else resolve(derived)
+    })
+  })
+  const derive = (purpose: string, bytes: number): Uint8Array =>
+    new Uint8Array(hkdfSync('sha256', key, '', `groupcache ${purpose} 1`, bytes))
+  return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }
+}
