@@ -64,7 +64,7 @@ describe('a value that a caller gets', () => {
     expect(shared).to.deep.equal([[true, true], [false, true], [true, true], [false, false]])
   })
 
-  it('is what the codec made, of a row that is read now and then: to make that one for many costs more than to decode it', async () => {
+  it('is decoded once for the caller of its load and for later ones', async () => {
     await using cluster = await createTestCluster(2)
     const made: unknown[] = []
     const codec = {
@@ -79,7 +79,7 @@ describe('a value that a caller gets', () => {
     const key = cluster.keyOwnedBy(0)
     await groups[0]?.get(key)
     const [first, second] = [await groups[0]?.get(key), await groups[0]?.get(key)]
-    expect(made).to.include.members([first, second])
+    expect(made).to.have.length(1)
     expect(first).to.deep.equal(second)
     expect(first === second).to.equal(false)
   })

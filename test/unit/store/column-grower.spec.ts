@@ -1,0 +1,41 @@
+import { expect } from 'chai'
+import { ColumnGrower, FIRST_SLOTS } from '../../../src/store/column-grower.js'
+
+function setUp (): { table: { marks: Int32Array, times: Float64Array }, grower: ColumnGrower } {
+  const table = { marks: new Int32Array(FIRST_SLOTS), times: new Float64Array(FIRST_SLOTS) }
+  return { table, grower: new ColumnGrower(table) }
+}
+
+describe('columns that grow', () => {
+  it('keep what was written, also between two steps, and are empty elsewhere', () => {
+    const { table, grower } = setUp()
+    const count = 50_000
+    for (let slot = 0; slot < count; slot++) {
+      grower.reach(slot)
+      table.marks[slot] = table.times[slot] = slot
+      table.times[0] = slot
+    }
+    expect(table.marks.every((mark, slot) => mark === (slot < count ? slot : 0))).to.equal(true)
+    expect(table.times.every((time, slot) => time === (slot === 0 ? count - 1 : slot < count ? slot : 0))).to.equal(true)
+  })
+
+  it('free the memory of a column that is replaced, without the garbage collector', () => {
+    const { table, grower } = setUp()
+    grower.reach(10_000)
+    const replaced = [table.marks, table.times]
+    grower.reach(20_000)
+    expect(replaced.map(({ buffer }) => buffer.byteLength)).to.deep.equal([0, 0])
+  })
+
+  it('are not copied for the same slot, once they are long', () => {
+    const { table, grower } = setUp()
+    const copied = new Set<number>()
+    grower.reach(10_000)
+    for (let slot = 10_000; slot < 100_000; slot++) {
+      const { marks, times } = table
+      grower.reach(slot)
+      copied.add(Number(marks !== table.marks) + Number(times !== table.times))
+    }
+    expect([...copied].sort()).to.deep.equal([0, 1])
+  })
+})

@@ -1,0 +1,266 @@
+import { expect } from 'chai'
+import { FallbackLease, Lease } from '../../../src/store/lease.js'
+import { LEASE, STAND_IN_TTL } from '../../../src/util/constants.js'
+import { content, cost, endless, hex, ring, start } from './store-fixture.js'
+import type { FakeClock } from '../../support/fake-clock.js'
+
+const others = (): string => 'other'
+const mine = (): string => 'self'
+
+describe('when the ring changes, a store', () => {
+  it('has what it lost and gets back for its own again where it was notified of removals meanwhile, and not after a moment without contact', () => {
+    for (const isInTouch of [true, false]) {
+      const { store, clock, putOwned, owned } = start()
+      const lease = new Lease('other', clock.now() + LEASE)
+      const touched = new Set<string>()
+      putOwned('k')
+      store.reassign(ring(others, id => touched.has(id) ? lease : undefined))
+      // a member that has just come is reached a moment later
+      touched.add('other')
+      store.inTouch()
+      clock.jump(LEASE / 2 + 1)
+      if (!isInTouch) lease.end()
+      store.reassign(ring(mine))
+      expect(owned('k') !== undefined).to.equal(isInTouch)
+    }
+  })
+
+  it('serves what it loads anew although it held an older one for the new owner', () => {
+    const { store, putOwned, owned, moving } = start()
+    putOwned('k', content(1))
+    store.reassign(ring(others))
+    putOwned('k', content(2))
+    expect([owned('k')?.bytes.length, moving('k')]).to.deep.equal([2, undefined])
+  })
+
+  it('does not give away what was removed, or evicted and loaded anew, meanwhile', () => {
+    const { store, putOwned, owned, moving } = start({ maxBytes: 2 * cost('k', 10) })
+    putOwned('k')
+    store.reassign(ring(others))
+    store.remove('k')
+    expect(moving('k')).to.equal(undefined)
+    putOwned('k')
+    store.reassign(ring(others))
+    // of keys that are new, one drives out the other, and not this one
+    for (const key of ['1', '2', '3', '1', '2', '3']) putOwned(key)
+    expect(moving('k')).to.equal(undefined)
+    putOwned('k')
+    expect(owned('k')).to.not.equal(undefined)
+  })
+
+  describe('keeps copies whose keys went to another owner', () => {
+    const owners: Record<string, string | undefined> = { stays: 'a', moves: 'b', far: 'c', mine: 'self', nobody: undefined }
+    /** A member whose copies all came from a, and which is in contact with a and b. */
+    function change (): { clock: FakeClock, leases: Map<string, Lease>, members: string[], kept: () => string[] } {
+      const { store, clock, putCopy, copy } = start({ hot: { ttl: Infinity } })
+      const leases = new Map(['a', 'b'].map(id => [id, new Lease(id, clock.now() + LEASE)]))
+      for (const key of Object.keys(owners)) putCopy(key, content(), leases.get('a'))
+      const members = ['self', 'a', 'b', 'c']
+      store.reassign({ ...ring(key => owners[key], id => leases.get(id)), members, hasLeft: id => !members.includes(id) })
+      store.sweep()
+      return { clock, leases, members, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
+    }
+
+    it('where it is in contact with that one, or is the owner itself', () => {
+      expect(change().kept()).to.deep.equal(['stays', 'moves', 'mine'])
+    })
+
+    it('where it gets in contact with that one a moment later, as with a member that has just come, and not after half of a lease', () => {
+      for (const [after, kept] of [[LEASE / 2, true], [LEASE / 2 + 1, false]] as const) {
+        const { clock, leases, kept: found } = change()
+        clock.jump(after)
+        leases.set('c', new Lease('c', clock.now() + LEASE))
+        expect(found().includes('far')).to.equal(kept)
+      }
+    })
+
+    it('only while it is in contact with the new owner', () => {
+      const { leases, kept } = change()
+      leases.get('b')?.end()
+      expect(kept()).to.deep.equal(['stays', 'mine'])
+    })
+
+    it('only while it is in contact with the previous owner, which may not have heard of the change', () => {
+      const { leases, kept } = change()
+      leases.get('a')?.end()
+      expect(kept()).to.deep.equal([])
+    })
+
+    it('also when the previous owner has left', () => {
+      const { leases, members, kept } = change()
+      members.splice(members.indexOf('a'), 1)
+      leases.get('a')?.end()
+      expect(kept()).to.deep.equal(['moves', 'mine'])
+    })
+
+    it('but not when the previous owner was silent for long before it left: it may have removed them', () => {
+      const { clock, leases, members, kept } = change()
+      members.splice(members.indexOf('a'), 1)
+      clock.jump(LEASE)
+      ;(leases.get('b') as Lease).until = Infinity
+      expect(kept()).to.deep.equal([])
+    })
+  })
+
+  it('serves a fallback value for an owner that is dead for a while only, and does not inherit it after that', () => {
+    const { store, clock, putFallback, owned, copy } = start()
+    putFallback('k', content(), new FallbackLease('dead', clock.now()))
+    clock.jump(STAND_IN_TTL - 1)
+    expect(copy('k')).to.not.equal(undefined)
+    clock.jump(1)
+    store.reassign(ring(mine))
+    expect([copy('k'), owned('k'), store.size]).to.deep.equal([undefined, undefined, 0])
+  })
+
+  it('keeps fallback values as it keeps copies, but for those of an owner that is dead', () => {
+    const owners: Record<string, string> = { stays: 'a', moves: 'b', mine: 'self', 'of the dead': 'a' }
+    const { store, clock, putFallback, owned, copy } = start({ hot: false })
+    for (const key of Object.keys(owners)) putFallback(key, content(), key === 'of the dead' ? new FallbackLease('dead', clock.now()) : endless('a'))
+    store.reassign(ring(key => owners[key]))
+    expect(Object.keys(owners).filter(key => copy(key) !== undefined)).to.deep.equal(['stays', 'mine'])
+    expect(owned('mine')).to.equal(undefined)
+  })
+})
+
+describe('what waits for new owners', () => {
+  it('stays when it is delivered, is then evicted first and not counted, and is sent again to a next owner', () => {
+    const { store, clock, putOwned, moving } = start({ maxBytes: 3 * cost('k', 10) })
+    const deliver = (): number => {
+      const snapshot = store.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === 'moving' && !isSent)
+      const batch = snapshot.next(clock.now(), Infinity)
+      return batch === undefined ? 0 : snapshot.markSent(batch).count
+    }
+    for (const key of ['m', 'k']) putOwned(key)
+    for (const owner of ['other', 'third']) {
+      store.reassign(ring(key => key === 'k' ? owner : 'self'))
+      expect([deliver(), deliver(), moving('k')?.lease?.peer, store.stats().items]).to.deep.equal([1, 0, owner, 1])
+    }
+    for (const key of ['a', 'b']) putOwned(key)
+    expect([moving('k'), store.stats().items, store.stats().evictions]).to.deep.equal([undefined, 3, 0])
+  })
+
+  it('is dropped once nobody asks for it, and nothing else is', () => {
+    const { store, clock, putOwned } = start()
+    for (const key of ['delivered', 'waiting', 'mine']) putOwned(key)
+    store.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
+    const snapshot = store.snapshotOf(['delivered'])
+    snapshot.markSent(snapshot.next(clock.now(), Infinity) ?? expect.fail('nothing was packed'))
+    store.dropDelivered()
+    expect(['delivered', 'waiting', 'mine'].map(key => store.roleOf(key))).to.deep.equal([undefined, 'moving', 'owned'])
+    store.endTakeOver(() => true)
+    expect([store.size, store.roleOf('mine')]).to.deep.equal([1, 'owned'])
+  })
+
+  it('is served as a copy while contact with the new owner lasts that has begun in time', () => {
+    const lease = new Lease('b', Infinity)
+    for (const [begins, ends, at, isServed] of [[0, Infinity, 0, true], [0, Infinity, 50_000, true], [0, 40_000, 50_000, false], [LEASE / 2, Infinity, LEASE / 2, true], [LEASE / 2 + 1, Infinity, LEASE / 2 + 1, false]] as const) {
+      const { store, clock, putOwned, owned, copy } = start()
+      const began = clock.now()
+      lease.until = Infinity
+      putOwned('k')
+      const value = hex(content())
+      store.reassign(ring(() => 'b', id => id === 'b' && clock.now() - began >= begins ? lease : undefined))
+      for (const time of [begins, ends, at].sort((a, b) => a - b)) {
+        if (time > at) break
+        clock.jump(began + time - clock.now())
+        if (time === ends) lease.end()
+        copy('k')
+      }
+      expect([hex(copy('k')), owned('k')], `${begins} ${ends} ${at}`).to.deep.equal([isServed ? value : undefined, undefined])
+    }
+  })
+
+  it('waits for the next one when the ring changes again, unless the last one may have removed it unnoticed', () => {
+    for (const [hasContact, after, waits] of [[true, 60_000, true], [false, 60_000, false], [false, LEASE / 2, true]] as const) {
+      const { store, clock, putOwned, copy, moving } = start()
+      const lease = hasContact ? new Lease('b', Infinity) : undefined
+      putOwned('k')
+      const value = hex(content())
+      store.reassign(ring(() => 'b', () => lease))
+      copy('k')
+      clock.jump(after)
+      store.reassign(ring(() => 'b'))
+      store.reassign(ring(() => 'c'))
+      expect(hex(moving('k')), `${hasContact} ${after}`).to.equal(waits ? value : undefined)
+    }
+  })
+})
+
+describe('a change of the ring', () => {
+  function changed (count: number): ReturnType<typeof start> & { lookUps: () => number } {
+    const started = start({ maxBytes: 1e8 })
+    const { store, putOwned } = started
+    for (let i = 0; i < count; i++) putOwned(`key ${i}`)
+    let lookUps = 0
+    store.reassign(ring(() => `other ${lookUps++ % 2}`))
+    return { ...started, lookUps: () => lookUps }
+  }
+
+  it('looks at no value until it is touched, and then once', () => {
+    const { owned, moving, lookUps } = changed(10)
+    expect(lookUps()).to.equal(0)
+    expect([owned('key 3'), moving('key 3')?.role, lookUps()]).to.deep.equal([undefined, 'moving', 1])
+  })
+
+  it('reaches all other values by itself', async () => {
+    const { clock, lookUps } = changed(40_000)
+    await clock.advance(10)
+    expect(lookUps()).to.equal(40_000)
+  })
+
+  it('shows in the figures at once', () => {
+    const { store } = changed(10)
+    expect([store.count('moving'), store.count('owned')]).to.deep.equal([10, 0])
+  })
+
+  it('is not skipped by a value that nobody touches before the next change', () => {
+    const { store, owned } = changed(10)
+    store.reassign(ring(mine))
+    expect(owned('key 3')).to.equal(undefined)
+  })
+
+  it('counts the time for a new contact from the change, however late a value is touched', () => {
+    const { store, clock, putOwned, copy } = start()
+    putOwned('k')
+    store.reassign(ring(others, endless))
+    clock.jump(LEASE / 2 + 1)
+    expect(copy('k')).to.equal(undefined)
+  })
+})
+
+describe('copies whose owner was killed', () => {
+  const owners: Record<string, string> = { moves: 'b', mine: 'self', far: 'c' }
+  /** Copies came from a, whose stream has broken `ago` milliseconds before the ring changes. This member is in contact with b. */
+  function killed ({ ago = 0, hasLeft = true } = {}): { next: Lease, leases: Map<string, Lease>, kept: () => string[] } {
+    const { store, clock, putCopy, copy } = start({ hot: { ttl: 10 * LEASE } })
+    const [lease, next] = [new Lease('a', clock.now() + LEASE), new Lease('b', Infinity)]
+    for (const key of Object.keys(owners)) putCopy(key, content(), lease)
+    const leases = new Map([['b', next]])
+    lease.end()
+    clock.jump(ago)
+    store.reassign({ ...ring(key => owners[key], id => leases.get(id)), hasLeft: id => id === 'a' && hasLeft })
+    store.sweep()
+    return { next, leases, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
+  }
+
+  it('are served for as long as this member is in contact with their new owner, and keep that contact up', () => {
+    const { next, kept } = killed({ ago: LEASE - 1 })
+    expect([kept(), next.neededUntil > LEASE]).to.deep.equal([['moves'], true])
+    next.end()
+    expect(kept()).to.deep.equal([])
+  })
+
+  it('go where the owner may have finished a removal without this member', () => {
+    expect(killed({ ago: LEASE }).kept()).to.deep.equal([])
+  })
+
+  it('go where contact with the new owner begins later: it may have heard of the death long before', () => {
+    const { leases, kept } = killed()
+    leases.set('c', new Lease('c', Infinity))
+    expect(kept()).to.deep.equal(['moves'])
+  })
+
+  it('go where the owner is still a member', () => {
+    expect(killed({ hasLeft: false }).kept()).to.deep.equal([])
+  })
+})
