@@ -15,6 +15,8 @@ import type { Change, Fate, Lease, NewRing } from './lease.js'
 const SLICE = 16_384
 
 export class RingChange<V> {
+  /** Some entries may not have their new role yet. */
+  isPending = true
   readonly #change: Change
   readonly #eviction: Eviction<V>
   readonly #clock: Clock
@@ -39,29 +41,18 @@ export class RingChange<V> {
     this.#onOwned = onOwned
     table.ringEpoch ^= 1
     this.#sweptFrom = table.end
-    this.#schedule()
+    this.sweep(0)
   }
 
-  /** Whether some entries may not have their new role yet. */
-  get isPending (): boolean {
-    return this.#sweptFrom > FIRST_SLOT
-  }
-
-  #schedule (): void {
-    if (!this.isPending) return
-    this.#timer = this.#clock.setTimeout(() => {
-      this.sweep(SLICE)
-      this.#schedule()
-    }, 0)
-  }
-
-  /** Settles the next `count` slots, by default all that are left. */
+  /** Settles the next `count` slots, by default all that are left, and schedules the rest. */
   sweep (count = Infinity): void {
     if (!this.isPending) return
     this.#clock.clearTimeout(this.#timer)
     const now = this.#clock.now()
     const end = Math.max(FIRST_SLOT, this.#sweptFrom - count)
     while (this.#sweptFrom > end) this.settle(--this.#sweptFrom, now)
+    this.isPending = end > FIRST_SLOT
+    if (this.isPending) this.#timer = this.#clock.setTimeout(() => { this.sweep(SLICE) }, 0)
   }
 
   /** Gives the entry in a slot, if there is one, the role that follows from the new ring. It may be deleted. */
