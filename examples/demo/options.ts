@@ -24,7 +24,7 @@ through, one of them is killed, and another joins. For comparison, the same read
 
   --nodes N     processes to start, 2 to 16                     (default 5)
   --seconds N   how long the workload runs, 4 to 600            (default 25)
-  --rate N      gets per second in total,     10 to 10000      (default 200 per core, at most 1000)
+  --rate N      gets per second in total, 10 to 10000           (default 200 per core, at most 1000)
   --no-kill     do not kill a node halfway
   --no-compare  do not repeat the reads without the cache
   --open        open the live page in a browser
