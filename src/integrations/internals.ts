@@ -21,7 +21,7 @@ export type { Figures, GroupFigures, News } from '../rpc/wire/figures.js'
 export type GroupInternals<V> = Pick<GroupHandle<V>, 'loadAt' | 'lapses'>
 
 /** What a member has beyond its public interface. The HTTP server uses it for the live page, and on stores. */
-type MemberInternals = Pick<GroupcacheService,
+export type MemberInternals = Pick<GroupcacheService,
   'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning' | 'isStore' | 'refusesBytes'>
 
 /** Used if an application passes its own implementation of `Groupcache`. */

@@ -11,7 +11,7 @@ import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { Figures } from '../../src/rpc/wire/figures.js'
 
 const figuresOf = (node: StandaloneGroupcache): Promise<Figures> => (node as unknown as GroupcacheService).figuresOf(node.peerId.toString(), { past: false, keys: [], news: true })
@@ -25,9 +25,9 @@ function streaming (told: ReadonlyArray<readonly [string, unknown]>): Promise<Ht
   })
 }
 
-async function aLook (): Promise<Look> {
+async function aLook (): Promise<ClusterSnapshot> {
   const watched = events(`${(await openDoor()).url}/v1/cluster`)
-  return await watched.next('look').finally(() => { watched.end() }) as Look
+  return await watched.next('look').finally(() => { watched.end() }) as ClusterSnapshot
 }
 
 describe('who asks whether the cache is well', () => {
@@ -130,13 +130,13 @@ describe('who asks whether the cache is well', () => {
     const { url } = await openAt(node, {})
     await node.stop()
     const { code, out } = await command(['check', '--lenient', '--url', url])
-    expect([code, out.split('\n')[1]]).to.deep.equal([1, '- this member is stopped, and its side door is still open.'])
+    expect([code, out.split('\n')[1]]).to.deep.equal([1, '- this member is stopped, but its HTTP server is still open.'])
   })
 
   it('does not wait for ever for a stream that says nothing', async () => {
     const { url } = await streaming([])
     const client = await clientOf({ flags: { url }, args: [] }, { env: {}, isTerminal: false, print () {}, signal: new AbortController().signal })
-    expect(await rejection(client.events('/v1/cluster', 50).next())).to.include({ exitCode: 2, message: `${url} cannot be reached: no answer within 0.05 s` })
+    expect(await rejection(client.events('/v1/cluster', 50).next())).to.include({ exitCode: 2, message: `${url} cannot be reached: no response within 0.05 s` })
   })
 
   it('sees ten steady minutes as a flat line', async () => {
@@ -148,7 +148,7 @@ describe('who asks whether the cache is well', () => {
   it('is not told that a key was removed by a server that says yes to anything', async () => {
     const { url } = await HttpOrigin.start((_request, response) => { response.end('{}') })
     for (const verb of ['remove', 'owner']) {
-      expect(await command([verb, 'users', '42', '--url', url])).to.deep.equal({ code: 2, out: '', err: `groupcache: ${url} is not the side door of a groupcache member\n` })
+      expect(await command([verb, 'users', '42', '--url', url])).to.deep.equal({ code: 2, out: '', err: `groupcache: ${url} is not the HTTP server of a groupcache member\n` })
     }
   })
 })

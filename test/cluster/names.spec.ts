@@ -10,7 +10,7 @@ import { closeDoors, openAt } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { GroupcacheOptions } from '../../src/index.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { StandaloneService } from '../../src/api/standalone-node.js'
 
 const PEER_ID = /12D3KooW/
@@ -22,12 +22,12 @@ async function unnamed (options: GroupcacheOptions = {}): Promise<Three> {
 }
 
 /** The first state of the live page that satisfies `isWanted`. */
-async function pageData (url: string, isWanted: (look: Look) => boolean): Promise<Look> {
+async function pageData (url: string, isWanted: (look: ClusterSnapshot) => boolean): Promise<ClusterSnapshot> {
   const { body } = await fetch(`${url}/v1/cluster`)
   let text = ''
   for await (const chunk of (body as ReadableStream<Uint8Array>).pipeThrough(new TextDecoderStream())) {
     text += chunk
-    const looks = [...text.matchAll(/^event: look\ndata: (.*)\n/gm)].map(([, json = '']) => JSON.parse(json) as Look)
+    const looks = [...text.matchAll(/^event: look\ndata: (.*)\n/gm)].map(([, json = '']) => JSON.parse(json) as ClusterSnapshot)
     const look = looks.find(isWanted)
     if (look !== undefined) return look
   }

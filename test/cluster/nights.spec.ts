@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { closeDoors, events, openAt } from '../support/side-doors.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import type { GroupOptions, StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 /** Members whose callers ask all the time, and what the page of the first one says. */
@@ -35,15 +35,15 @@ class Night {
   }
 
   /** The next look at the cluster for which `isIt` holds. */
-  async until (isIt: (look: Look) => boolean): Promise<Look> {
+  async until (isIt: (look: ClusterSnapshot) => boolean): Promise<ClusterSnapshot> {
     for (;;) {
-      const look = await this.#watched.next('look') as Look
+      const look = await this.#watched.next('look') as ClusterSnapshot
       for (const reason of look.whole.verdict.reasons) if (reason.includes('users') && this.said.at(-1) !== reason) this.said.push(reason)
       if (isIt(look)) return look
     }
   }
 
-  async looks (count: number): Promise<Look> {
+  async looks (count: number): Promise<ClusterSnapshot> {
     let left = count
     return this.until(() => --left === 0)
   }
@@ -92,7 +92,7 @@ describe('a night on call', function () {
   it('has a group that loads again what it drops', async () => {
     night = await Night.begin({ load: key => key.padEnd(2_000), maxBytes: 100_000, hot: false }, get => `${get % 1_000}`)
     await night.until(() => night?.said.length === 1)
-    expect(night.said[0]).to.match(/^users has too little memory: [\d,.]+ values a second are dropped for room and loaded again$/)
+    expect(night.said[0]).to.match(/^users has too little memory: [\d,.]+ values per second are evicted and loaded again$/)
     // each member has to answer in time for the same look
     await night.until(({ whole: { groups: [group] } }) => group?.maxBytes === 300_000)
   })
@@ -101,7 +101,7 @@ describe('a night on call', function () {
     night = await Night.begin({ load: key => key }, get => `${get % 300}`)
     await night.looks(3)
     await night.cluster.kill(2)
-    const isMissing = ({ whole }: Look): boolean => whole.verdict.reasons.includes('n2 died and is not back: 2 of 3 members are there')
+    const isMissing = ({ whole }: ClusterSnapshot): boolean => whole.verdict.reasons.includes('n2 died and is not back: 2 of 3 members are up')
     await night.until(isMissing)
     await night.cluster.add()
     await night.until(look => !isMissing(look) && look.members.every(({ isMissing }) => !isMissing))

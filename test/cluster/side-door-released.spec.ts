@@ -11,7 +11,7 @@ import { until } from '../support/until.js'
 import type { Stream } from '@libp2p/interface'
 import type { SideDoor } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 
 describe('side doors of two versions', function () {
   this.timeout(300_000)
@@ -78,9 +78,9 @@ describe('side doors of two versions', function () {
     const streams = (): Stream[] => today.node.libp2p.getConnections().flatMap(({ streams }) => streams.filter(({ protocol }) => protocol.includes('/rpc/')))
     await until(() => streams().length === 2)
     const before = streams()
-    const membersOn = async (url: string): Promise<Look['members']> => {
+    const membersOn = async (url: string): Promise<ClusterSnapshot['members']> => {
       const watched = events(`${url}/v1/cluster`)
-      const { members } = await watched.next('look') as Look
+      const { members } = await watched.next('look') as ClusterSnapshot
       watched.end()
       return members
     }

@@ -173,7 +173,7 @@ describe('the side door', () => {
     expect((await fetch(`${url}/v1/users/none`)).status).to.equal(404)
     expect((await fetch(`${url}/v1/users/42`, { method: 'PUT', body: '{}' })).status).to.equal(405)
     const printed: string[] = []
-    const command = (...args: string[]): Promise<number> => run([...args, '--url', url], { env: {}, isTerminal: false, print: text => { printed.push(text) }, complain: text => { printed.push(text) }, signal: new AbortController().signal })
+    const command = (...args: string[]): Promise<number> => run([...args, '--url', url], { env: {}, isTerminal: false, print: text => { printed.push(text) }, printError: text => { printed.push(text) }, signal: new AbortController().signal })
     expect([await command('owner', 'users', '42'), await command('remove', 'users', '42')], printed.join()).to.deep.equal([0, 0])
     expect(printed[0]).to.include(`owner      ${groups[0]!.owner('42').name}`).and.match(/in memory {2}n\d/)
     await groups[1]!.get('42')

@@ -5,7 +5,7 @@ import { closeDoors, events, openAt } from '../support/side-doors.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 
 afterEach(async () => {
   await closeDoors()
@@ -24,10 +24,10 @@ describe('a side door that somebody looks through', () => {
     }))
     const { url } = await openAt(nodes[0]!, { groups: { users: groups[0]! }, showValues: true })
     const watched = events(`${url}/v1/cluster`)
-    const next = async (isIt: (look: Look) => boolean): Promise<Look> => {
+    const next = async (isIt: (look: ClusterSnapshot) => boolean): Promise<ClusterSnapshot> => {
       for (;;) {
         await Promise.all(groups.map(group => group.getMany(['1', '2', '3'])))
-        const look = await watched.next('look') as Look
+        const look = await watched.next('look') as ClusterSnapshot
         if (isIt(look)) return look
       }
     }
@@ -90,7 +90,7 @@ describe('a side door that somebody looks through', () => {
       return { ...await ask(id, question), hottest: order.map((key, i) => ({ group: 'users', key, rate: 2 - i })) }
     }
     const watched = events(`${url}/v1/cluster`)
-    const next = async (): Promise<Look['whole']['hottest']> => (await watched.next('look') as Look).whole.hottest
+    const next = async (): Promise<ClusterSnapshot['whole']['hottest']> => (await watched.next('look') as ClusterSnapshot).whole.hottest
     let hottest = await next()
     while (hottest[0]?.key !== 'large') hottest = await next()
     // the answer counts for two seconds

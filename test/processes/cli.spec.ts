@@ -38,7 +38,7 @@ describe('the command line', function () {
 
     const status = await command(['status', '--url', a.url])
     expect([status.code, status.err]).to.deep.equal([0, ''])
-    expect(status.out).to.match(/^member m0 of cluster default, up for \d+ s: sees 3 members/)
+    expect(status.out).to.match(/^member m0 of cluster default, up for [\d.]+ m?s: sees 3 members/)
     const members = JSON.parse((await command(['members', '--json', '--url', b.url])).out) as Array<{ name: string, share: number }>
     expect(members.map(({ name }) => name)).to.deep.equal(['m0', 'm1', 'm2'])
     const named = await command(['members'], { GROUPCACHE_URL: c.url })
@@ -60,7 +60,7 @@ describe('the command line', function () {
 
     const check = await command(['check', '--url', a.url])
     expect([check.code, check.err], check.out).to.deep.equal([0, ''])
-    expect(check.out).to.match(/^The cache is well: cluster default, seen by m0\n3 members\. /)
+    expect(check.out).to.match(/^The cache is healthy: cluster default, seen by m0\n3 members\. /)
 
     const metrics = await (await fetch(`${a.url}/metrics`)).text()
     expect(metrics).to.match(/groupcache_gets_total\{group="default"\} \d/)
@@ -69,7 +69,7 @@ describe('the command line', function () {
     await c.kill()
     await until(async () => (await command(['check', '--url', a.url])).code === 1)
     const sick = JSON.parse((await command(['check', '--json', '--url', a.url])).out) as { level: string, reasons: string[], help: Array<{ advice: string }> }
-    expect([sick.level, sick.reasons[0]]).to.deep.equal(['warn', 'm2 died and is not back: 1 of 2 members are there'])
+    expect([sick.level, sick.reasons[0]]).to.deep.equal(['warn', 'm2 died and is not back: 1 of 2 members are up'])
     expect(sick.help[0]?.advice).to.include('Start it again')
     expect((await command(['check', '--lenient', '--url', a.url])).code).to.equal(0)
   })
@@ -94,10 +94,10 @@ describe('the command line', function () {
     await gone.close()
     const cases: Array<[string[], Record<string, string>, RegExp]> = [
       [['status', '--url', dead], {}, /cannot be reached: ECONNREFUSED/],
-      [['status', '--url', stranger.url], {}, /is not the side door of a groupcache member/],
-      [['status', '--url', rude.url], {}, /is not the side door of a groupcache member: it answered 500/],
-      [['status', '--url', member.url], { GROUPCACHE_TOKEN: 'a-wrong-token-of-tests' }, /does not let us in: the token is wrong/],
-      [['remove', 'default', 'k', '--url', member.url], {}, /does not let us in: a token is needed/],
+      [['status', '--url', stranger.url], {}, /is not the HTTP server of a groupcache member/],
+      [['status', '--url', rude.url], {}, /is not the HTTP server of a groupcache member: it answered 500/],
+      [['status', '--url', member.url], { GROUPCACHE_TOKEN: 'a-wrong-token-of-tests' }, /denied access: the token is wrong/],
+      [['remove', 'default', 'k', '--url', member.url], {}, /denied access: a token is needed/],
       [['owner', 'nosuch', 'k', '--url', member.url], {}, /NoSuchGroup/],
       [['status', '--url', 'nonsense'], {}, /--url: expected a URL such as/],
       [['status', 'extra'], {}, /expected no arguments, got 1/],
@@ -123,9 +123,9 @@ describe('the command line', function () {
     expect([status.cluster, status.served]).to.deep.equal(['of the flag', ['one', 'two']])
     const bad = join(folder, 'bad.json')
     const cases: Array<[object | string, string[], RegExp]> = [
-      [{ nonsense: 1 }, [], /unknown "nonsense"; known are cluster/],
+      [{ nonsense: 1 }, [], /unknown "nonsense"; the options are cluster/],
       [{ 'http-port': 'x' }, [], /http-port: expected a number, got "x"/],
-      [{ listen: 5 }, [], /listen: expected a list of texts, got 5/],
+      [{ listen: 5 }, [], /listen: expected a list of strings, got 5/],
       [[], [], /expected a JSON object/],
       ['{', [], /--config: /],
       [{}, ['--discovery', 'nonsense'], /discovery: expected mdns/],
@@ -173,7 +173,7 @@ describe('the command line', function () {
       const { code, out } = await command([name, '--help'])
       expect([code, out.startsWith(`groupcache ${name}`)], out).to.deep.equal([0, true])
     }
-    expect((await command(['--help'])).out).to.include('groupcache <command> --help says more.')
+    expect((await command(['--help'])).out).to.include('groupcache <command> --help lists the options')
     expect((await command([])).code).to.equal(2)
   })
 })

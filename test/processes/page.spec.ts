@@ -6,7 +6,7 @@ import { endServed, serve } from '../support/cli.js'
 import { events } from '../support/side-doors.js'
 import { until } from '../support/until.js'
 import { leaveOut } from '../support/leave-out.js'
-import type { Look } from '../../src/integrations/http-server/watch.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { Served } from '../support/cli.js'
 import type { Browser, Page } from 'playwright-core'
 
@@ -46,7 +46,7 @@ describe('the live page', function () {
     const { page, faults } = await open()
     const names = async (): Promise<string[]> => page.locator('#members .name').allInnerTexts()
     expect(await names()).to.deep.equal(['m0', 'm1', 'm2'])
-    await page.waitForFunction(() => document.querySelector('#verdict-title')?.textContent === 'The cache is well')
+    await page.waitForFunction(() => document.querySelector('#verdict-title')?.textContent === 'The cache is healthy')
     await (members[2] as Served).kill()
     await page.waitForFunction(() => document.querySelector('#reasons')?.textContent.startsWith('m2 died') === true, undefined, { timeout: 3_000 })
     expect(await names()).to.deep.equal(['m2', 'm0', 'm1'])
@@ -88,7 +88,7 @@ describe('the live page', function () {
     await page.locator('#question-yes').click()
     await page.locator('#change-token').fill('“wrong”')
     await page.locator('#question-yes').click()
-    await dialog.getByText('That is not the token.').waitFor()
+    await dialog.getByText('The token is wrong.').waitFor()
     await page.reload()
     await page.waitForFunction(() => document.querySelector('#connection')?.textContent === 'live')
     await page.close()
@@ -99,19 +99,19 @@ describe('the live page', function () {
     const { url } = members[0] as Served
     const path = `${url}/v1/default/${encodeURIComponent(HOSTILE)}`
     await fetch(path, { method: 'PUT', body: HOSTILE, headers: { 'content-type': 'text/html' } })
-    await page.getByLabel('key, or its beginning').focus()
+    await page.getByLabel('key or prefix').focus()
     await page.keyboard.type(HOSTILE.slice(0, 4))
     await page.keyboard.press('Enter')
     const found = page.locator('#found')
     await found.getByRole('button', { name: HOSTILE }).press('Enter')
     const { owner } = await (await fetch(`${url}/v1/default:owner?key=${encodeURIComponent(HOSTILE)}`)).json() as { owner: { name: string } }
-    await found.getByText(`${owner.name}, and then`).waitFor()
+    await found.locator('dt:text-is("owner") + dd').getByText(owner.name).waitFor()
     expect(await found.locator('pre').innerText()).to.equal(HOSTILE)
     await found.getByRole('button', { name: 'Remove …' }).press('Enter')
     await page.getByRole('dialog').getByText(`Remove ${HOSTILE} of default?`).waitFor()
     expect((await fetch(path)).status).to.equal(200)
     await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).press('Enter')
-    await found.getByText('It is in nobody\'s memory.').waitFor()
+    await found.getByText('No member has it in memory.').waitFor()
     expect((await fetch(path)).status).to.equal(404)
     expect(await page.locator('img').count()).to.equal(0)
     expect(await page.evaluate(() => 'wasHurt' in window)).to.equal(false)
@@ -125,12 +125,12 @@ describe('the live page', function () {
     const port = new URL(first.url).port
     const isOld = async (): Promise<void> => {
       await page.waitForFunction(() => document.querySelector('#verdict')?.classList.contains('old') === true, undefined, { timeout: 5_000 })
-      expect(await page.locator('#verdict').innerText()).to.match(/^No news since \d\d:\d\d:\d\d/).and.include('m0, which serves this page, does not answer')
+      expect(await page.locator('#verdict').innerText()).to.match(/^No update since \d\d:\d\d:\d\d/).and.include('m0, which serves this page, does not answer')
       expect(await page.locator('#reasons a').first().getAttribute('href')).to.equal(`${second.url}/`)
     }
     // a member says where its page is in its second answer; the page hears of each look before this stream, which is opened later
     const watched = events(`${first.url}/v1/cluster`)
-    await until(async () => (await watched.next('look') as Look).members.every(member => member.page !== null))
+    await until(async () => (await watched.next('look') as ClusterSnapshot).members.every(member => member.page !== null))
     await watched.next('look')
     watched.end()
     first.signal('SIGSTOP')
@@ -175,9 +175,9 @@ describe('the live page', function () {
   it('shows the last day in place of the last ten minutes', async () => {
     const { page, faults } = await open()
     await page.getByRole('button', { name: 'Last day' }).click()
-    await page.getByRole('heading', { name: 'What happened in the last day' }).waitFor()
+    await page.getByRole('heading', { name: 'Events of the last day' }).waitFor()
     await page.getByRole('button', { name: 'Last ten minutes' }).click()
-    await page.getByRole('heading', { name: 'What happened in the last ten minutes' }).waitFor()
+    await page.getByRole('heading', { name: 'Events of the last ten minutes' }).waitFor()
     expect(await page.locator('#span-error').innerText()).to.equal('')
     expect(faults).to.deep.equal([])
     await page.close()

@@ -21,7 +21,7 @@ function environment (env: Record<string, string>): NodeJS.ProcessEnv {
 export async function command (args: readonly string[], env: Record<string, string> = {}): Promise<Outcome> {
   const said = { out: '', err: '' }
   const code = await run([...args], {
-    env, isTerminal: false, signal: new AbortController().signal, print: text => { said.out += `${text}\n` }, complain: text => { said.err += `${text}\n` }
+    env, isTerminal: false, signal: new AbortController().signal, print: text => { said.out += `${text}\n` }, printError: text => { said.err += `${text}\n` }
   })
   return { code, ...said }
 }

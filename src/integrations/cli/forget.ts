@@ -1,32 +1,27 @@
-// The command that empties the folder in which values outlive a restart of everything.
+// The command `forget`: empties the folder that keeps values across a restart of the whole cluster.
 
+import { plural } from '../http-server/page/format.js'
 import { forgetLeft } from '../internals.js'
-import { CliError } from './command.js'
-import { plain } from './text.js'
+import { CliError } from './cli-error.js'
+import { escaped } from './terminal.js'
 import type { Command } from './command.js'
 
 export const forget: Command = {
   name: 'forget',
   args: ['folder'],
-  summary: 'Deletes the values that processes left in a folder when they stopped, because the data has changed since.',
-  details: 'To be run before they start again. Processes that run keep what they have in memory: remove it there.',
-  flags: { json: { type: 'boolean', help: 'print JSON' } },
-  async run ({ args, flags }, shell) {
-    const [folder] = args as [string]
-    const processes = await forgetLeft(folder).catch((err: unknown) => {
-      const { code, message } = err as NodeJS.ErrnoException
+  summary: 'Deletes the values that stopped members have saved in a folder. Use it if the data has changed since.',
+  details: 'Run it before they start again. Running members keep what they have in memory: remove it there.',
+  flags: { json: { help: 'print JSON' } },
+  async run ({ args: [folder = ''], flags }, shell) {
+    const processes = await forgetLeft(folder).catch(({ code, message }: NodeJS.ErrnoException) => {
       throw new CliError(`forget: ${message}`, code === 'ENOENT' || code === 'ENOTDIR' ? 2 : 1)
     })
     if (processes === undefined) {
-      throw new CliError(
-        `forget: expected the path that processes are given as \`folder\`, got ${plain(folder)}, which has other things and nothing of a cluster; nothing was deleted`,
-        2
-      )
+      throw new CliError(`forget: expected the path of the option \`folder\`, got ${escaped(folder)}, ` +
+        'which has other files and none of a cluster; nothing was deleted')
     }
-    shell.print(
-      flags.json === true
-        ? JSON.stringify({ folder, processes })
-        : `${plain(folder)} has no values any more; ${processes} stopped ${processes === 1 ? 'process' : 'processes'} had left some`
-    )
+    shell.print(flags.json === true
+      ? JSON.stringify({ folder, processes })
+      : `deleted the values of ${plural(processes, 'stopped member')} from ${escaped(folder)}`)
   }
 }

@@ -1,31 +1,33 @@
 #!/usr/bin/env node
-// The program `groupcache`.
+// The program `groupcache`: connects the command line to this process's signals, keyboard and output.
 
 import { constants } from 'node:os'
 import { stopListener } from '../../api/stop-on-signals.js'
 import { run } from './run.js'
 
-const ending = new AbortController()
+const interrupt = new AbortController()
 const onSignal = stopListener(
-  signal => { ending.abort(new Error(`told to end by ${signal}`)) },
+  signal => { interrupt.abort(new Error(`interrupted by ${signal}`)) },
   signal => { process.exit(128 + constants.signals[signal]) }
 )
 process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
-/** Commands whose work is not their output: a member goes on, and `check` has its exit code to give. */
-const goesOn = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
-// a program that reads only a part of the output, such as head, closes the pipe: no failure
-process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => { if (!goesOn) process.exit(code === 'EPIPE' ? 0 : 1) })
+/** Commands whose work is not their output: a member keeps running, and `check` still has to return its exit code. */
+const outlivesOutput = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
+// a program that reads only a part of the output, such as head, closes the pipe: that is not a failure
+process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
+  if (!outlivesOutput) process.exit(code === 'EPIPE' ? 0 : 1)
+})
 // an error on stderr cannot be reported anywhere
 process.stderr.on('error', () => {})
-/** Listens for keys in raw mode. The terminal then hands over Ctrl-C as a key too, so this turns it into SIGINT. */
+/** Listens for keys in raw mode. The terminal then passes Ctrl-C as a key too, so this turns it into SIGINT. */
 function onKey (listener: (key: string) => void): () => void {
   const { stdin } = process
-  const hear = (key: string): void => {
+  const onData = (key: string): void => {
     if (key === '\x03') process.kill(process.pid, 'SIGINT')
     else listener(key)
   }
-  stdin.setRawMode(true).setEncoding('utf8').on('data', hear)
-  return () => { stdin.off('data', hear).setRawMode(false).pause() }
+  stdin.setRawMode(true).setEncoding('utf8').on('data', onData)
+  return () => { stdin.off('data', onData).setRawMode(false).pause() }
 }
 
 process.exitCode = await run(process.argv.slice(2), {
@@ -34,9 +36,9 @@ process.exitCode = await run(process.argv.slice(2), {
   // a terminal that does not know its size says 0
   rows: () => process.stdout.rows || Infinity,
   onKey: process.stdin.isTTY ? onKey : undefined,
-  signal: ending.signal,
+  signal: interrupt.signal,
   print: text => { process.stdout.write(`${text}\n`) },
-  complain: text => { process.stderr.write(`${text}\n`) }
+  printError: text => { process.stderr.write(`${text}\n`) }
 })
 // a listener for messages from the parent, such as PM2's module, would keep the process alive
 process.channel?.unref()

@@ -1,27 +1,27 @@
-// The command line: finds the command, reads its flags, and turns what goes wrong into one line and an exit code.
+// The command line: finds the command, parses its flags, and turns a failure into one line and an exit code.
 
 import { parseArgs } from 'node:util'
-import { VERSION } from '../../util/constants.js'
 import { messageOf } from '../../api/errors.js'
-import { CliError, helpOf, optionsOf } from './command.js'
+import { VERSION } from '../../util/constants.js'
 import { check } from './check.js'
+import { CliError } from './cli-error.js'
 import { forget } from './forget.js'
-import { members, owner, remove, status } from './look.js'
+import { members, owner, remove, status } from './queries.js'
 import { serve, store } from './serve.js'
 import { top } from './top.js'
 import type { Command, Parsed, Shell } from './command.js'
 
-const COMMANDS: readonly Command[] = [serve, store, check, top, status, members, owner, remove, forget]
+const COMMANDS = [serve, store, check, top, status, members, owner, remove, forget]
+const HELP_FLAG: Command['flags'] = { help: { short: 'h', help: 'show this help' } }
 
 export interface MainShell extends Shell {
-  readonly complain: (text: string) => void
+  readonly printError: (text: string) => void
 }
 
-/** @returns the exit code: 0 = done; 1 = it failed; 2 = a wrong command line, or nobody to ask */
-export async function run (argv: readonly string[], shell: MainShell): Promise<number> {
+/** @returns the exit code: 0 = success; 1 = the command failed; 2 = a wrong command line, or no member to ask */
+export async function run ([name, ...args]: readonly string[], shell: MainShell): Promise<number> {
   try {
-    const [name, ...rest] = argv
-    if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
+    if (name === undefined || ['help', '--help', '-h'].includes(name)) {
       shell.print(overview())
       return name === undefined ? 2 : 0
     }
@@ -31,52 +31,69 @@ export async function run (argv: readonly string[], shell: MainShell): Promise<n
     }
     const command = COMMANDS.find(each => each.name === name)
     if (command === undefined) {
-      throw new CliError(
-        `unknown command ${JSON.stringify(name)}; there are ${COMMANDS.map(each => each.name).join(', ')}`
-      )
+      const names = COMMANDS.map(each => each.name).join(', ')
+      throw new CliError(`unknown command ${JSON.stringify(name)}; the commands are ${names}`)
     }
-    const parsed = parse(command, rest)
+    const parsed = parse(command, args)
     if (parsed.flags.help !== true) return await command.run(parsed, shell) ?? 0
     shell.print(helpOf(command))
     return 0
   } catch (err) {
-    const { message, exitCode } = asCliError(err)
-    shell.complain(`groupcache: ${message}`)
+    // an option that the library refuses is a wrong command line, too
+    const isUsage = err instanceof Error && err.name === 'InvalidParametersError'
+    const { message, exitCode } = err instanceof CliError ? err : new CliError(messageOf(err), isUsage ? 2 : 1)
+    shell.printError(`groupcache: ${message}`)
     return exitCode
   }
 }
 
-/** An option that the library refuses is a wrong command line, too. */
-function asCliError (err: unknown): CliError {
-  if (err instanceof CliError) return err
-  return new CliError(messageOf(err), err instanceof Error && err.name === 'InvalidParametersError' ? 2 : 1)
-}
-
 /** @throws CliError */
-function parse (command: Command, argv: string[]): Parsed {
+function parse (command: Command, args: string[]): Parsed {
+  const { name } = command
+  const options = Object.fromEntries(
+    Object.entries({ ...command.flags, ...HELP_FLAG }).map(([flag, { value, ...rest }]) => [
+      flag,
+      { ...rest, type: value === undefined ? 'boolean' : 'string' } as const
+    ])
+  )
   let parsed
   try {
-    parsed = parseArgs({ args: argv, options: optionsOf(command.flags), allowPositionals: true })
+    parsed = parseArgs({ args, options, allowPositionals: true })
   } catch (err) {
-    throw new CliError(`${command.name}: ${(err as Error).message}`)
+    throw new CliError(`${name}: ${messageOf(err)}`)
   }
   const { values, positionals } = parsed
   if (values.help !== true && positionals.length !== command.args.length) {
-    throw new CliError(
-      `${command.name}: expected ${command.args.length === 0 ? 'no arguments' : command.args.map(arg => `<${arg}>`).join(' ')}, got ${positionals.length}; see groupcache ${command.name} --help`
-    )
+    const expected = argumentsOf(command).trim() || 'no arguments'
+    throw new CliError(`${name}: expected ${expected}, got ${positionals.length}; see groupcache ${name} --help`)
   }
   return { flags: values as Parsed['flags'], args: positionals }
 }
 
+function argumentsOf ({ args }: Command): string {
+  return args.map(arg => ` <${arg}>`).join('')
+}
+
 function overview (): string {
   return [
-    'groupcache <command> [options]',
-    '',
-    ...COMMANDS.map(
-      ({ name, args, summary }) => `  ${[name, ...args.map(arg => `<${arg}>`)].join(' ').padEnd(22)}${summary}`
-    ),
-    '',
-    'groupcache <command> --help says more. groupcache --version says which one this is.'
+    'groupcache <command> [options]\n',
+    ...COMMANDS.map(command => `  ${command.name}${argumentsOf(command)}`.padEnd(24) + command.summary),
+    '\ngroupcache <command> --help lists the options of a command. groupcache --version prints the version.'
   ].join('\n')
+}
+
+function helpOf (command: Command): string {
+  const rows = Object.entries({ ...command.flags, ...HELP_FLAG }).map(
+    ([flag, { short, value = '', help, multiple }]) => ({
+      usage: `  ${short === undefined ? '    ' : `-${short}, `}--${flag} ${value}`,
+      help: multiple === true ? `${help} (may be repeated)` : help
+    })
+  )
+  const width = Math.max(...rows.map(({ usage }) => usage.length)) + 2
+  return [
+    `groupcache ${command.name}${argumentsOf(command)} [options]`,
+    command.summary,
+    command.details,
+    `Options:\n${rows.map(({ usage, help }) => usage.padEnd(width) + help).join('\n')}`
+  ].filter(Boolean).join('\n\n')
 }

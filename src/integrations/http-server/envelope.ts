@@ -1,8 +1,8 @@
-// The side door keeps an envelope for each key: an HTTP answer with its times, as bytes. The times lie at fixed
-// offsets, so that they can be read without taking the rest apart.
+// The HTTP server stores an envelope for each key: an HTTP response with its times, as bytes. The times are at fixed
+// offsets, so that they can be read without parsing the rest.
 //
-//   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError · u32 length · JSON ·
-//   body
+//   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError ·
+//   u32 length · JSON · body
 //
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
 
@@ -11,49 +11,49 @@ import type { Fields } from './headers.js'
 
 export interface Times {
   /**
-   * Milliseconds for which the answer is fresh; Infinity = until it is removed. In an envelope they count from
+   * Milliseconds for which the response is fresh; Infinity = until it is removed. In an envelope they count from
    * `storedAt`, and include the time in other caches.
    */
   fresh: number
-  /** Milliseconds after `fresh` in which the stale answer may be served while it is fetched anew. */
+  /** Milliseconds after `fresh` in which the stale response may be served while it is revalidated. */
   staleWhileRevalidate: number
-  /** Milliseconds after `fresh` in which the stale answer may be served if the origin fails. */
+  /** Milliseconds after `fresh` in which the stale response may be served if the origin fails. */
   staleIfError: number
 }
 
-/** The side door's own notes on a value, kept beside the origin's answer. */
+/** The server's own notes on a response. Members exchange them, so their names are part of the format. */
 export interface Notes {
-  /** If the answer has `Vary`: the request's values of the headers that `Vary` names. */
+  /** If the response has `Vary`: the request's values of the headers that `Vary` names. */
   selection?: Record<string, string>
   /**
-   * If the answer has `Vary`: a random id. The keys of the other variants contain it, so nobody finds them once this
+   * If the response has `Vary`: a random id. The keys of the other variants contain it, so nobody finds them once this
    * value is gone.
    */
   id?: string
-  /** Only a default says that the answer may be kept. */
+  /** Only a default says that the response may be stored. */
   isGuess?: boolean
   /**
-   * When the origin answered, by the wall clock of the member that asked it. For a client that asked later, the answer
-   * is a cache hit.
+   * When the origin responded, by the wall clock of the member that asked it. For a client that asked later, the
+   * response is a cache hit.
    */
   receivedAt?: number
-  /** The answer was made for an earlier request: the origin, or a cache on the way, had stored it. */
+  /** The response was made for an earlier request: the origin, or a cache on the way, had stored it. */
   isAged?: boolean
   /**
-   * The answer may not be kept. The origin was asked without a client's headers, so a client's own request may have
-   * another answer.
+   * The response may not be stored. The origin was asked without a client's headers, so a client's own request may have
+   * another response.
    */
   isPassing?: boolean
-  /** The value carries no answer: the asking member should get the answer from the group. */
+  /** The value carries no response: the asking member should get the response from the group. */
   isKept?: boolean
-  /** The value carries no answer: the origin failed, for this reason. */
+  /** The value carries no response: the origin failed, for this reason. */
   failure?: string
 }
 
 export interface Envelope extends Times {
   status: number
   /**
-   * When the answer left the origin, by the wall clock of the member that fetched it. The answer's age counts from
+   * When the response left the origin, by the wall clock of the member that fetched it. The response's age counts from
    * here.
    */
   storedAt: number
@@ -71,14 +71,25 @@ const WHILE_REVALIDATE = 19
 const IF_ERROR = 27
 const LENGTH = 35
 const HEAD = 39
-/** Statuses whose answers have no body. */
+/** Statuses whose responses have no body. */
 export const BODILESS: readonly number[] = [204, 205, 304]
 /** RFC 9110 §15: HTTP has no larger status. */
 export const MAX_STATUS = 599
 
+/** A response without content, which is stale at once. */
+export const EMPTY: Envelope = {
+  status: 204,
+  storedAt: 0,
+  fresh: 0,
+  staleWhileRevalidate: 0,
+  staleIfError: 0,
+  headers: {},
+  body: new Uint8Array(0)
+}
+
 export function encodeEnvelope (envelope: Envelope): Uint8Array {
   const { status, storedAt, fresh, staleWhileRevalidate, staleIfError, headers, notes, body } = envelope
-  const text = Buffer.from(JSON.stringify(notes === undefined ? headers : { ...headers, '': notes }))
+  const text = Buffer.from(JSON.stringify({ ...headers, '': notes }))
   const bytes = Buffer.allocUnsafe(HEAD + text.length + body.byteLength)
   bytes.writeUInt8(FULL, 0)
   bytes.writeUInt16BE(status, STATUS)
@@ -92,101 +103,84 @@ export function encodeEnvelope (envelope: Envelope): Uint8Array {
   return bytes
 }
 
-/** A value is no answer of a side door: another program uses the group, or a member sends nonsense. */
+/** A value is not an envelope: another program uses the group, or a member has sent corrupt data. */
 export class EnvelopeError extends Error {
   override name = 'EnvelopeError'
+
+  constructor (reason: string, options?: ErrorOptions) {
+    super(`the value is not a cached HTTP response: ${reason}`, options)
+  }
 }
 
-/** The body is a view of `bytes`. @throws EnvelopeError when they are no envelope */
+/** The body is a view of `bytes`. @throws EnvelopeError */
 export function decodeEnvelope (bytes: Uint8Array): Envelope {
-  const view = viewOf(bytes)
+  const times = envelopeTimes(bytes)
+  const view = bufferOf(bytes)
   const bodyAt = HEAD + view.readUInt32BE(LENGTH)
-  if (bodyAt > view.length) throw new EnvelopeError('a value that is no answer of a side door: it ends too soon')
+  if (bodyAt > view.length) throw new EnvelopeError('it is truncated')
   const status = view.readUInt16BE(STATUS)
   // no response can be made with any other status
-  if (status < 200 || status > MAX_STATUS) {
-    throw new EnvelopeError(
-      `a value that is no answer of a side door: expected a status from 200 to 599, got ${status}`
-    )
-  }
+  if (status < 200 || status > MAX_STATUS) throw new EnvelopeError(`expected a status from 200 to 599, got ${status}`)
   const body = view.subarray(bodyAt)
   if (BODILESS.includes(status) && body.length > 0) {
-    throw new EnvelopeError(
-      `a value that is no answer of a side door: the status ${status} with a body of ${body.length} bytes`
-    )
+    throw new EnvelopeError(`it has the status ${status} with a body of ${body.length} bytes`)
   }
-  return { status, storedAt: storedAtIn(view), ...timesIn(view), ...headIn(view.toString('utf8', HEAD, bodyAt)), body }
+  const storedAt = view.readDoubleBE(STORED_AT)
+  if (!Number.isFinite(storedAt)) throw new EnvelopeError(`it was stored at ${storedAt} ms`)
+  return { status, storedAt, ...times, ...parseHead(view.toString('utf8', HEAD, bodyAt)), body }
 }
 
-/** Reads only the times. @throws EnvelopeError as {@link decodeEnvelope} */
+/** Reads only the times. @throws EnvelopeError */
 export function envelopeTimes (bytes: Uint8Array): Times {
-  return timesIn(viewOf(bytes))
-}
-
-function viewOf (bytes: Uint8Array): Buffer {
-  const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  if (view.length < HEAD || (view[0] !== PLAIN && view[0] !== FULL)) {
-    throw new EnvelopeError('a value that is no answer of a side door: does another program fill the group?')
+  if (bytes.length < HEAD || (bytes[0] !== PLAIN && bytes[0] !== FULL)) {
+    throw new EnvelopeError('does another program write to the group?')
   }
-  return view
-}
-
-function timesIn (view: Buffer): Times {
-  return {
-    fresh: timeAt(view, FRESH),
-    staleWhileRevalidate: timeAt(view, WHILE_REVALIDATE),
-    staleIfError: timeAt(view, IF_ERROR)
+  const view = bufferOf(bytes)
+  const timeAt = (offset: number): number => {
+    const ms = view.readDoubleBE(offset)
+    if (!(ms >= 0)) throw new EnvelopeError(`it has a lifetime of ${ms} ms`)
+    return ms
   }
+  return { fresh: timeAt(FRESH), staleWhileRevalidate: timeAt(WHILE_REVALIDATE), staleIfError: timeAt(IF_ERROR) }
 }
 
-function timeAt (view: Buffer, at: number): number {
-  const ms = view.readDoubleBE(at)
-  if (!(ms >= 0)) throw new EnvelopeError(`a value that is no answer of a side door: it is kept for ${ms} ms`)
-  return ms
+/** A Buffer over the same memory. */
+export function bufferOf (bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-function storedAtIn (view: Buffer): number {
-  const ms = view.readDoubleBE(STORED_AT)
-  if (!Number.isFinite(ms)) {
-    throw new EnvelopeError(`a value that is no answer of a side door: it was stored at ${ms} ms`)
-  }
-  return ms
-}
-
-/** Takes only headers that may stand in a response, because peers can send anything. */
-function headIn (json: string): Pick<Envelope, 'headers' | 'notes'> {
-  let parsed: Record<string, unknown> | null
+/** Accepts only headers that a response may have, because peers can send anything. */
+function parseHead (json: string): Pick<Envelope, 'headers' | 'notes'> {
+  let parsed: unknown
   try {
-    parsed = JSON.parse(json) as Record<string, unknown> | null
+    parsed = JSON.parse(json)
   } catch (cause) {
-    throw new EnvelopeError('a value that is no answer of a side door: its headers are no JSON', { cause })
+    throw new EnvelopeError('its headers are not JSON', { cause })
   }
-  const headers: Fields = {}
-  let notes: Notes | undefined
-  for (const [name, value] of Object.entries(parsed ?? {})) {
-    if (name === '') notes = notesIn(value)
-    else if (isEndToEnd(name) && (isFieldValue(value) || (Array.isArray(value) && value.every(isFieldValue)))) {
-      headers[name] = value
+  const head: Pick<Envelope, 'headers' | 'notes'> = { headers: {} }
+  for (const [name, value] of Object.entries(Object(parsed) as Record<string, unknown>)) {
+    if (name === '') {
+      head.notes = Object.fromEntries(Object.entries(value ?? {}).filter(isNote))
+    } else if (isEndToEnd(name) && (isFieldValue(value) || (Array.isArray(value) && value.every(isFieldValue)))) {
+      head.headers[name] = value
     }
   }
-  return notes === undefined ? { headers } : { headers, notes }
+  return head
 }
 
-function notesIn (value: unknown): Notes {
-  const { selection, id, isGuess, receivedAt, isAged, isPassing, isKept, failure } = (value ?? {}) as Record<
-    string,
-    unknown
-  >
-  return {
-    ...(selection !== null && typeof selection === 'object' && Object.values(selection).every(isFieldValue)
-      ? { selection: selection as Record<string, string> }
-      : {}),
-    ...(typeof id === 'string' ? { id } : {}),
-    ...(isGuess === true ? { isGuess } : {}),
-    ...(typeof receivedAt === 'number' ? { receivedAt } : {}),
-    ...(isAged === true ? { isAged } : {}),
-    ...(isPassing === true ? { isPassing } : {}),
-    ...(isKept === true ? { isKept } : {}),
-    ...(typeof failure === 'string' ? { failure } : {})
-  }
+const NOTE_TYPES: Record<keyof Notes, string> = {
+  selection: 'object',
+  id: 'string',
+  isGuess: 'boolean',
+  receivedAt: 'number',
+  isAged: 'boolean',
+  isPassing: 'boolean',
+  isKept: 'boolean',
+  failure: 'string'
+}
+
+function isNote ([name, value]: [string, unknown]): boolean {
+  const type = typeof value
+  if (type !== NOTE_TYPES[name as keyof Notes] || value === null) return false
+  return type !== 'object' || Object.values(value as object).every(isFieldValue)
 }

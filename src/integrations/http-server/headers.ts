@@ -3,6 +3,7 @@
 import { parseAccept } from 'hono/utils/accept'
 import { isUtf8 } from 'node:buffer'
 import { MAX_TAGS, MAX_TAG_BYTES } from '../../util/constants.js'
+import type { IncomingMessage } from 'node:http'
 
 /** Headers by lower-case name. Only `set-cookie` has several values. */
 export type Fields = Record<string, string | string[]>
@@ -23,7 +24,7 @@ const HOP_BY_HOP = new Set([
 const IS_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
 /** RFC 9110 §5.5: the characters that a header value may have. */
 const IS_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
-/** Headers with preferences: their order does not count, nor their case. */
+/** Headers with preferences: neither their order nor their case matters. */
 const PREFERENCES = ['accept', 'accept-charset', 'accept-encoding', 'accept-language']
 /** Preferences that say no more than leaving them out. */
 const NO_PREFERENCE = ['identity', '*/*']
@@ -36,12 +37,12 @@ export function isFieldValue (value: unknown): value is string {
   return typeof value === 'string' && IS_VALUE.test(value)
 }
 
-/** Headers as they may be kept or passed on: without those of the connection, and without `others`. */
-export function endToEnd (headers: Headers, others: readonly string[] = []): Fields {
-  const ofConnection = (headers.get('connection') ?? '').toLowerCase().split(',').map(name => name.trim())
+/** Headers as they may be stored or passed on: without those of the connection, and without `omitted`. */
+export function endToEnd (headers: Headers, omitted: readonly string[] = []): Fields {
+  const hopByHop = itemsOf(headers.get('connection'))
   const fields: Fields = {}
   for (const [name, value] of headers) {
-    if (isEndToEnd(name) && !others.includes(name) && !ofConnection.includes(name)) {
+    if (isEndToEnd(name) && !omitted.includes(name) && !hopByHop.includes(name)) {
       fields[name] = name === 'set-cookie' ? headers.getSetCookie() : value
     }
   }
@@ -54,57 +55,57 @@ export function valueOf (fields: Fields, name: string): string | undefined {
 }
 
 /** The headers of a request with what a proxy adds to them: `Via` (RFC 9110 §7.6.3), and the address of its client. */
-export function throughProxy (
-  headers: Fields,
-  { httpVersion, remoteAddress }: { httpVersion: string | undefined; remoteAddress: string | undefined }
-): Fields {
-  const address = remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '')
-  return {
-    ...headers,
-    via: viaThis(headers, httpVersion),
-    ...(address === undefined ? {} : { 'x-forwarded-for': added(headers, 'x-forwarded-for', address) })
-  }
+export function throughProxy (headers: Fields, incoming: IncomingMessage): Fields {
+  const address = addressOf(incoming)
+  const sent: Fields = { ...headers, via: viaThis(headers, incoming.httpVersion) }
+  if (address !== undefined) sent['x-forwarded-for'] = appended(headers, 'x-forwarded-for', address)
+  return sent
+}
+
+/** The address of a request's client, without the prefix that maps IPv4 to IPv6. */
+export function addressOf ({ socket }: IncomingMessage): string | undefined {
+  return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
 /** Returns `Via` with this proxy added. @param httpVersion - the version of the message that this proxy received */
 export function viaThis (headers: Fields, httpVersion = '1.1'): string {
-  return added(headers, 'via', `${httpVersion} groupcache`)
+  return appended(headers, 'via', `${httpVersion} groupcache`)
 }
 
-function added (headers: Fields, name: string, value: string): string {
-  return [valueOf(headers, name), value].filter(each => each !== undefined && each !== '').join(', ')
+/** A header's value with one more item. */
+export function appended (headers: Fields, name: string, item: string): string {
+  return [valueOf(headers, name), item].filter(Boolean).join(', ')
+}
+
+/** The items of a comma-separated header, in lower case. */
+export function itemsOf (header: string | null | undefined): string[] {
+  return (header ?? '').toLowerCase().split(',').map(item => item.trim())
 }
 
 /**
  * Returns a request's values of the headers that `Vary` names, normalized so that equivalent requests compare equal.
  */
 export function selectionOf (vary: string, request: Fields): Record<string, string> {
-  const names = vary
-    .toLowerCase()
-    .split(',')
-    .map(name => name.trim())
-    .filter(name => name !== '')
-  return Object.fromEntries(
-    [...new Set(names)].sort().map(name => [name, normalized(name, valueOf(request, name) ?? '')])
-  )
+  const names = itemsOf(vary).filter(name => name !== '').sort()
+  return Object.fromEntries(names.map(name => [name, normalized(name, valueOf(request, name) ?? '')]))
 }
 
-/** RFC 9111 §4.1: whether an answer that was made for one selection may be used for another request. */
-export function matches (selection: Record<string, string>, answer: Fields, request: Fields): boolean {
+/** RFC 9111 §4.1: whether a response that was generated for one selection may be used for another request. */
+export function matches (selection: Record<string, string>, response: Fields, request: Fields): boolean {
   return Object.entries(selection).every(([name, value]) => {
-    const wanted = valueOf(request, name) ?? ''
+    const accepted = valueOf(request, name) ?? ''
     return (
-      normalized(name, wanted) === value ||
-      (name === 'accept-language' && isFirstChoice(valueOf(answer, 'content-language'), wanted)) ||
-      (name === 'accept-encoding' && isAccepted(valueOf(answer, 'content-encoding'), wanted))
+      normalized(name, accepted) === value ||
+      (name === 'accept-language' && isFirstChoice(valueOf(response, 'content-language'), accepted)) ||
+      (name === 'accept-encoding' && isAccepted(valueOf(response, 'content-encoding'), accepted))
     )
   })
 }
 
 function normalized (name: string, value: string): string {
   if (!PREFERENCES.includes(name)) return value.split(',').map(part => part.trim()).join(',')
-  const wanted = parseAccept(value.toLowerCase()).filter(({ type, q }) => q === 0 || !NO_PREFERENCE.includes(type))
-  return wanted
+  const accepted = parseAccept(value.toLowerCase()).filter(({ type, q }) => q === 0 || !NO_PREFERENCE.includes(type))
+  return accepted
     .map(({ type, params, q }) =>
       [
         type,
@@ -119,20 +120,20 @@ function normalized (name: string, value: string): string {
 }
 
 /** Whether a client prefers this language to all others: then it gets it, once the origin is known to have it. */
-function isFirstChoice (language: string | undefined, wanted: string): boolean {
-  const [first, second] = parseAccept(wanted.toLowerCase())
+function isFirstChoice (language: string | undefined, accepted: string): boolean {
+  const [first, second] = parseAccept(accepted.toLowerCase())
   return language !== undefined && first?.type === language.toLowerCase() && first.q > (second?.q ?? 0)
 }
 
 /** Whether a client can read an encoding: it may have asked for others as well. */
-function isAccepted (encoding: string | undefined, wanted: string): boolean {
+function isAccepted (encoding: string | undefined, accepted: string): boolean {
   return (
     encoding !== undefined &&
-    parseAccept(wanted.toLowerCase()).some(({ type, q }) => type === encoding.toLowerCase() && q > 0)
+    parseAccept(accepted.toLowerCase()).some(({ type, q }) => type === encoding.toLowerCase() && q > 0)
   )
 }
 
-/** The tags by which a group may remove an answer. `Cache-Tag` is divided by commas, `Surrogate-Key` by spaces. */
+/** The tags by which a group may remove a response. `Cache-Tag` is separated by commas, `Surrogate-Key` by spaces. */
 export function tagsOf (headers: Pick<Headers, 'get'>): string[] {
   const tags = [
     ...textOf(headers.get('cache-tag')).split(','),
@@ -141,7 +142,7 @@ export function tagsOf (headers: Pick<Headers, 'get'>): string[] {
   return [...new Set(tags)].filter(tag => tag !== '')
 }
 
-export function mayBeTags (tags: readonly string[]): boolean {
+export function areValidTags (tags: readonly string[]): boolean {
   return tags.length <= MAX_TAGS && tags.every(tag => Buffer.byteLength(tag) <= MAX_TAG_BYTES)
 }
 

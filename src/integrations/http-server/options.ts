@@ -1,7 +1,7 @@
-// The options of a side door, checked, with their defaults.
+// Checks the options of the HTTP server, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { checkTemplate } from './origin.js'
+import { checkTemplate } from './origin/origin-urls.js'
 import { DEFAULT_MAX_BYTES, MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
 import { show } from '../../api/errors.js'
 import {
@@ -16,11 +16,11 @@ import {
   refuse,
   sizeOption
 } from '../../api/validation.js'
-import type { Lifetimes } from './freshness.js'
+import type { Lifetimes } from './origin/freshness.js'
 import type { Duration, Group, Size } from '../../api/types/group.js'
 import type { Groupcache } from '../../api/types/groupcache.js'
 
-/** One group that is served. Every member has to serve it alike. */
+/** One group that is served. Every member has to serve it with the same options. */
 export interface SideDoorGroup {
   /**
    * The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain
@@ -29,15 +29,15 @@ export interface SideDoorGroup {
    */
   origin?: string | undefined
   /**
-   * Milliseconds to keep an answer that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of the
-   * time since its `Last-Modified`, or two seconds without that header. @default 60_000
+   * Milliseconds to cache a response that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of
+   * the time since its `Last-Modified`, or two seconds without that header. @default 60_000
    */
   ttl?: Duration | undefined
-  /** As `ttl`, for answers with status 404 or 410. @default 10_000 */
+  /** As `ttl`, for responses with status 404 or 410. @default 10_000 */
   negativeTtl?: Duration | undefined
-  /** Milliseconds of `stale-while-revalidate` for answers without that directive. @default 0 */
+  /** Milliseconds of `stale-while-revalidate` for responses without that directive. @default 0 */
   staleWhileRevalidate?: Duration | undefined
-  /** Milliseconds of `stale-if-error` for answers without that directive. @default 0 */
+  /** Milliseconds of `stale-if-error` for responses without that directive. @default 0 */
   staleIfError?: Duration | undefined
   /** Milliseconds that the origin may be silent. @default 60_000 */
   timeout?: Duration | undefined
@@ -46,7 +46,7 @@ export interface SideDoorGroup {
 }
 
 export interface SideDoorOptions {
-  /** The member that gets the side door. */
+  /** The member whose cache is served. */
   cache: Groupcache
   /**
    * The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values.
@@ -70,25 +70,27 @@ export interface SideDoorOptions {
    */
   allowedHosts?: readonly string[] | undefined
   /**
-   * The largest body that is kept, in bytes. A larger PUT is refused; a larger answer of an origin is only passed on.
+   * The largest body that is cached, in bytes. A larger PUT is refused; a larger response of an origin is only passed
+   * on.
    * @default 16 MiB
    */
   maxBodyBytes?: Size | undefined
   /** Requests per second from one client address; further requests get 429. @default 10_000 */
   rateLimit?: number | undefined
   /**
-   * Milliseconds that a get or a batch of them may take; changes take as long as members need to confirm them.
+   * Milliseconds that a get or a batch of them may take; changes take as long as members need to acknowledge them.
    * @default 60_000
    */
   timeout?: Duration | undefined
   /**
    * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front
-   * (usually 60 s), which answers 502 if the door closes a connection just as a request comes. @default 75_000
+   * (usually 60 s), which responds with 502 if this server closes a connection just as a request arrives. @default
+   * 75_000
    */
   keepAliveTimeout?: Duration | undefined
   /** Whether the page shows the beginning of the value when somebody looks up a key. @default false */
   showValues?: boolean | undefined
-  /** Returns the answer to `/metrics`, in Prometheus' text format. @default none: 404 */
+  /** Returns the response to `/metrics`, in Prometheus' text format. @default none: 404 */
   metrics?: (() => Promise<string>) | undefined
 }
 
@@ -115,7 +117,7 @@ export interface SideDoorSettings {
 }
 
 const DEFAULT_PORT = 4580
-/** A random token of this many characters cannot be guessed at WRONG_TOKENS tries a second; see guard.ts. */
+/** A random token of this many characters cannot be guessed at WRONG_TOKENS tries a second; see guards.ts. */
 const MIN_TOKEN_LENGTH = 16
 const MiB = 1024 * 1024
 const KNOWN = [
@@ -142,15 +144,15 @@ const KNOWN_OF_GROUP = [
   'maxBytes'
 ] as const satisfies ReadonlyArray<keyof SideDoorGroup>
 
-/** @throws InvalidParametersError naming the option, what was expected and what came */
+/** @throws InvalidParametersError naming the option, what was expected and what it got */
 export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
-  const known = optionsObject<SideDoorOptions>('side door options', objectOption('side door options', options), KNOWN)
+  const known = optionsObject<SideDoorOptions>('options', objectOption('options', options), KNOWN)
   objectOption('cache', known.cache)
   const host = hostOption(known.host)
   const token = tokenOption(known.token)
   if (!isLoopbackHost(host) && token === undefined) {
     throw new InvalidParametersError(
-      `token: expected a token, because ${host} is not loopback: whoever can reach it could read and change what is cached`
+      `token: expected a token, because ${host} is not loopback: anyone who can reach it could read and change values`
     )
   }
   return {
@@ -170,7 +172,7 @@ export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
   }
 }
 
-/** Whether a `Host` header has a name that this door is known by. A client may have made up any other name. */
+/** Whether a `Host` header has a name that this server is known by. A client may have made up any other name. */
 export function isOwnHost ({ allowedHosts }: Pick<SideDoorSettings, 'allowedHosts'>, header: string): boolean {
   const host = header.toLowerCase().replace(/:\d+$/, '')
   return allowedHosts.has(host) || isLoopbackHost(host) || host.endsWith('.localhost')
@@ -193,7 +195,7 @@ function tokenOption (token: unknown): string | undefined {
   // RFC 6750 §2.1, so that the token fits in a header. The error does not show the token, which is secret
   if (typeof token !== 'string' || token.length < MIN_TOKEN_LENGTH || !/^[\w.~+/-]+=*$/.test(token)) {
     throw new InvalidParametersError(
-      `token: expected at least ${MIN_TOKEN_LENGTH} letters, digits and -._~+/, such as what openssl rand -hex 32 makes`
+      `token: expected at least ${MIN_TOKEN_LENGTH} letters, digits and -._~+/, for example from openssl rand -hex 32`
     )
   }
   return token

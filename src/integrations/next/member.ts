@@ -1,7 +1,7 @@
 // The member of a Next.js server: started once for each process, and stopped before Next.js ends it.
 
 import { constants } from 'node:os'
-import { serveOptions } from '../cli/serve.js'
+import { serveOptions } from '../cli/serve-options.js'
 import { createGroupcache } from '../../index.js'
 import { messageOf } from '../../api/errors.js'
 import { endBy, stopListener } from '../../api/stop-on-signals.js'
@@ -63,10 +63,7 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
     process.env.GROUPCACHE_CONFIG === undefined &&
     process.env.GROUPCACHE_DISCOVERY === undefined
   const env = isAlone ? { ...process.env, GROUPCACHE_DISCOVERY: 'none' } : process.env
-  const { node, maxBytes } = await serveOptions(
-    { flags: {}, args: [] },
-    { env, isTerminal: false, print () {}, signal: new AbortController().signal }
-  )
+  const { node, maxBytes } = await serveOptions({}, env)
   const cache = await createGroupcache({ ...node, ...options })
   const site = new Site(cache, { maxBytes: options.maxBytes ?? maxBytes })
   stopBeforeOthers(cache)

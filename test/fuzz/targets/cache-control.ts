@@ -1,6 +1,6 @@
 // What an origin's headers say of how long its answer may be kept, and the tags that it names.
 
-import { duration, judge, parseCacheControl } from '../../../src/integrations/http-server/freshness.js'
+import { duration, freshnessOf, parseCacheControl } from '../../../src/integrations/http-server/origin/freshness.js'
 import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../src/integrations/http-server/envelope.js'
 import { tagsOf } from '../../../src/integrations/http-server/headers.js'
 import { must, tried } from '../target.js'
@@ -30,11 +30,12 @@ export const cacheControl: Target<Input> = {
   },
   run ({ status, headers: given, envelope }) {
     const headers = { get: (name: string) => given[name] ?? null, has: (name: string) => given[name] !== undefined }
-    const verdict = judge({ status, headers }, LIFETIMES, { askedAt: 999_000, receivedAt: 1_000_000, isPersonal: false, isAuthorized: false })
+    const verdict = freshnessOf({ status, headers }, LIFETIMES, { askedAt: 999_000, receivedAt: 1_000_000, isPersonal: false, isAuthorized: false })
     for (const time of verdict === undefined ? [] : [verdict.fresh, verdict.staleWhileRevalidate, verdict.staleIfError, verdict.age]) must(time >= 0 && time <= MOST, `a time of ${time} ms`)
-    for (const [name, value] of parseCacheControl(given['cache-control'])) {
+    const directives = parseCacheControl(given['cache-control'])
+    for (const name of directives.keys()) {
       must(name === name.toLowerCase(), `a directive ${name}`)
-      must((duration(value) ?? 0) >= 0, `a duration of ${duration(value)}`)
+      must((duration(directives, name) ?? 0) >= 0, `a duration of ${duration(directives, name)}`)
     }
     const tags = tagsOf(headers)
     must(new Set(tags).size === tags.length && tags.every(tag => tag !== '' && tag === tag.trim()), `the tags ${tags.join()}`)

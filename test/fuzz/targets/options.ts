@@ -1,7 +1,8 @@
 // Options of a node, of a side door and of the command line that somebody mistyped.
 
 import { run } from '../../../src/integrations/cli/run.js'
-import { SERVE_FLAGS, serveOptions } from '../../../src/integrations/cli/serve.js'
+import { SERVE_FLAGS } from '../../../src/integrations/cli/serve-flags.js'
+import { serveOptions } from '../../../src/integrations/cli/serve-options.js'
 import { INIT_OPTIONS, settingsOf } from '../../../src/api/settings.js'
 import { sideDoorSettings } from '../../../src/integrations/http-server/options.js'
 import { must, tried, triedLater } from '../target.js'
@@ -15,7 +16,7 @@ interface Input { kind: 'node' | 'door' | 'flags' | 'argv', seed: number }
 const WORDS = ['', '0', '1', '-1', '65536', 'NaN', '1e9', 'a', 'a=http://127.0.0.1:1/{key}', '=', '={key}', 'http://127.0.0.1:1/{key}', 'http://x/', 'none', 'host', 'mdns', 'dns:a:1', 'dns:::', 'dns', '/ip4/127.0.0.1/tcp/1', '/x', '__proto__', 'toString', 'ü', '\0']
 const DOOR_OPTIONS = ['groups', 'host', 'port', 'token', 'allowedHosts', 'maxBodyBytes', 'rateLimit', 'timeout', 'metrics', '__proto__', 'odd']
 const REFUSALS = ['InvalidParametersError', 'CliError']
-const shell = { env: {}, isTerminal: false, print: () => {}, complain: () => {}, signal: new AbortController().signal }
+const shell = { env: {}, isTerminal: false, print: () => {}, printError: () => {}, signal: new AbortController().signal }
 
 export const options: Target<Input> = {
   name: 'options',
@@ -32,7 +33,7 @@ export const options: Target<Input> = {
       case 'flags': {
         const flags = Object.fromEntries(random.list(3, () => random.pick(Object.keys(SERVE_FLAGS).filter(name => !name.endsWith('-file') && name !== 'config'))).map(name => [name, SERVE_FLAGS[name]?.multiple === true ? random.list(3, word) : word()]))
         const env = Object.fromEntries(random.list(3, () => [`GROUPCACHE_${random.pick(['TTL', 'GROUP', 'DISCOVERY', 'HTTP_PORT', 'SECRET', 'LISTEN'])}`, word()]))
-        return verdict(await triedLater(REFUSALS, () => serveOptions({ flags: { discovery: ['none'], ...flags }, args: [] }, { ...shell, env })))
+        return verdict(await triedLater(REFUSALS, () => serveOptions({ discovery: ['none'], ...flags }, env)))
       }
       case 'argv': {
         // of the commands nothing is run: one argument too many

@@ -3,14 +3,14 @@
 
 import { createGroupcache } from '../../../src/index.js'
 import { Readable } from 'node:stream'
-import { createDoorApp } from '../../../src/integrations/http-server/side-door.js'
+import { createApp } from '../../../src/integrations/http-server/app.js'
 import { encodeEnvelope } from '../../../src/integrations/http-server/envelope.js'
 import { sideDoorSettings } from '../../../src/integrations/http-server/options.js'
 import { mutated } from '../mutate.js'
 import { InvariantError, must } from '../target.js'
 import type { StandaloneGroupcache } from '../../../src/index.js'
-import type { DoorApp } from '../../../src/integrations/http-server/side-door.js'
-import type { AskOrigin } from '../../../src/integrations/http-server/origin.js'
+import type { HttpApp } from '../../../src/integrations/http-server/app.js'
+import type { AskOrigin } from '../../../src/integrations/http-server/origin/request.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
@@ -114,14 +114,14 @@ function stored (random: Random): Uint8Array {
 
 class Doors {
   #cache: StandaloneGroupcache | undefined
-  #apps: Record<Input['door'], DoorApp> | undefined
+  #apps: Record<Input['door'], HttpApp> | undefined
   #origin: OriginAnswer | undefined
 
   async start (): Promise<void> {
     const cache = this.#cache = await createGroupcache({ discovery: [], listen: [] })
     const options = { cache, timeout: 2_000, rateLimit: 1e9, maxBodyBytes: 100_000, groups: { g: { origin: 'http://origin.test/{group}/{key}' }, put: {}, 'a:b': {} } }
-    const open = createDoorApp(sideDoorSettings(options), async () => this.#answer())
-    this.#apps = { open, token: createDoorApp(sideDoorSettings({ ...options, host: '0.0.0.0', token: TOKEN, groups: { t: {} } })) }
+    const open = createApp(sideDoorSettings(options), async () => this.#answer())
+    this.#apps = { open, token: createApp(sideDoorSettings({ ...options, host: '0.0.0.0', token: TOKEN, groups: { t: {} } })) }
   }
 
   async stop (): Promise<void> {
@@ -141,7 +141,7 @@ class Doors {
     return verdicts.includes('accepted') ? 'accepted' : 'refused'
   }
 
-  async #ask (app: DoorApp, { method, path, headers, body }: ClientRequest, client: string): Promise<Verdict> {
+  async #ask (app: HttpApp, { method, path, headers, body }: ClientRequest, client: string): Promise<Verdict> {
     const request = requestOf(method, path, headers, body)
     if (request === undefined) return 'refused'
     const host = request.headers.get('host') ?? '127.0.0.1:4580'

@@ -1,72 +1,47 @@
-// Shows docs/troubleshooting.md: headings, paragraphs, tables and code. Text stays text: nothing here makes HTML.
+// Renders docs/troubleshooting.md: headings, paragraphs, lists, tables and code. Nothing here parses HTML.
 
-import { at, element } from './parts.js'
+import { element, render } from './parts.js'
+
+const INLINE = /`([^`]+)`|\[((?:[^\]`]|`[^`]*`)+)\]\(([^)]*)\)|\*\*([^*]+)\*\*|\*([^*]+)\*|[\s\S][^`[*]*/g
 
 /**
- * Code, links, strong and emphasised text; a link to another document of the manual is text, because it is not here.
+ * Code, links, bold and italics. A link to another page of the manual becomes text, because that page is not served.
  * @param {string} text
- * @returns {Array<Node | string>}
+ * @returns {import('./parts.js').Content}
  */
 function inline (text) {
-  /** @type {Array<Node | string>} */
-  const parts = []
-  let end = 0
-  for (const match of text.matchAll(/`([^`]+)`|\[((?:[^\]`]|`[^`]*`)+)\]\(([^)]*)\)|\*\*([^*]+)\*\*|\*([^*]+)\*/g)) {
-    const [all, code, label, target = '', strong, emphasis] = match
-    parts.push(text.slice(end, match.index))
-    end = match.index + all.length
-    if (code !== undefined) parts.push(element('code', {}, code))
-    else if (label !== undefined) {
-      parts.push(...(target.startsWith('#') ? [element('a', { href: target }, ...inline(label))] : inline(label)))
-    } else parts.push(element(strong === undefined ? 'em' : 'strong', {}, strong ?? emphasis ?? ''))
-  }
-  return [...parts, text.slice(end)]
+  return Array.from(text.matchAll(INLINE), ([plain, code, label, href = '', strong, emphasis]) => {
+    if (code) return element('code', {}, code)
+    if (label) return href.startsWith('#') ? element('a', { href }, inline(label)) : inline(label)
+    return strong ? element('strong', {}, strong) : emphasis ? element('em', {}, emphasis) : plain
+  })
 }
 
-/** As GitHub names a heading. @param {string} title */
+/** The anchor that GitHub gives a heading. @param {string} title */
 const idOf = title => title.toLowerCase().replaceAll(/[^\w -]/g, '').replaceAll(' ', '-')
 
-/** @param {string} row */
-const cellsOf = row => row.replace(/^\|/, '').replace(/\|\s*$/, '').split(/(?<!\\)\|/).map(cell => cell.trim())
+/** @param {string} line @param {string} name @param {Record<string, string>} [attributes] of each cell */
+function rowOf (line, name, attributes) {
+  const cells = line.replace(/^\||\|\s*$/g, '').split(/(?<!\\)\|/)
+  return element('tr', {}, cells.map(cell => element(name, attributes, inline(cell.trim()))))
+}
 
 /** @param {string} block */
-function made (block) {
-  const [, hashes, title] = /^(#+) (.*)$/.exec(block) ?? []
-  if (hashes !== undefined && title !== undefined) {
-    return element(`h${hashes.length}`, { id: idOf(title) }, ...inline(title))
-  }
+function blockOf (block) {
+  const [, hashes, title = ''] = /^(#+) (.*)$/.exec(block) ?? []
+  if (hashes) return element(`h${hashes.length}`, { id: idOf(title) }, inline(title))
   const lines = block.split('\n')
   if (block.startsWith('```')) return element('pre', { tabindex: 0 }, lines.slice(1, -1).join('\n'))
   if (block.startsWith('- ')) {
-    return element(
-      'ul',
-      { class: 'dots' },
-      ...block
-        .slice(2)
-        .split('\n- ')
-        .map(item => element('li', {}, ...inline(item)))
-    )
+    return element('ul', { class: 'dots' }, block.slice(2).split('\n- ').map(item => element('li', {}, inline(item))))
   }
-  if (!block.startsWith('|')) return element('p', {}, ...inline(block))
+  if (!block.startsWith('|')) return element('p', {}, inline(block))
   const [head = '', , ...rows] = lines
-  return element(
-    'table',
-    {},
-    element(
-      'thead',
-      {},
-      element('tr', {}, ...cellsOf(head).map(cell => element('th', { scope: 'col' }, ...inline(cell))))
-    ),
-    element(
-      'tbody',
-      {},
-      ...rows.map(row => element('tr', {}, ...cellsOf(row).map(cell => element('td', {}, ...inline(cell)))))
-    )
-  )
+  return element('table', {},
+    element('thead', {}, rowOf(head, 'th', { scope: 'col' })),
+    element('tbody', {}, rows.map(row => rowOf(row, 'td'))))
 }
 
 const text = await (await fetch('troubleshooting.md')).text()
-at('manual').append(
-  ...(text.trim().match(/```[\s\S]*?```|(?:(?!\n\n)[\s\S])+/g) ?? []).map(block => made(block.trim()))
-)
+render('manual', text.trim().match(/```[\s\S]*?```|(?:(?!\n\n)[\s\S])+/g)?.map(block => blockOf(block.trim())))
 document.getElementById(window.location.hash.slice(1))?.scrollIntoView()

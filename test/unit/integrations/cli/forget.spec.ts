@@ -11,7 +11,7 @@ describe('groupcache forget', () => {
 
   async function forget (...args: string[]): Promise<{ code: number, out: string[], err: string[] }> {
     const [out, err] = [[], []] as [string[], string[]]
-    const shell = { env: {}, isTerminal: false, print: (text: string) => { out.push(text) }, complain: (text: string) => { err.push(text) }, signal: new AbortController().signal }
+    const shell = { env: {}, isTerminal: false, print: (text: string) => { out.push(text) }, printError: (text: string) => { err.push(text) }, signal: new AbortController().signal }
     return { code: await run(['forget', ...args], shell), out, err }
   }
 
@@ -25,7 +25,7 @@ describe('groupcache forget', () => {
     expect(await readdir(one)).to.deep.equal(['4.alive.ghi'])
     expect(await readdir(other)).to.deep.equal([])
     expect(await readdir(join(folder, 'photos'))).to.have.length(1)
-    expect((await forget(folder)).out).to.deep.equal([`${folder} has no values any more; 0 stopped processes had left some`])
+    expect((await forget(folder)).out).to.deep.equal([`deleted the values of 0 stopped members from ${folder}`])
   })
 
   it('refuses a folder above or below the one that processes are given, and takes an empty volume', async () => {
@@ -35,7 +35,7 @@ describe('groupcache forget', () => {
     await mkdir(join(own, '1-2.values.abc'), { recursive: true })
     for (const wrong of [folder, own]) {
       const { code, err } = await forget(wrong)
-      expect([code, err.join()]).to.deep.equal([2, `groupcache: forget: expected the path that processes are given as \`folder\`, got ${wrong}, which has other things and nothing of a cluster; nothing was deleted`])
+      expect([code, err.join()]).to.deep.equal([2, `groupcache: forget: expected the path of the option \`folder\`, got ${wrong}, which has other files and none of a cluster; nothing was deleted`])
     }
   })
 

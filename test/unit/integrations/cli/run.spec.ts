@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net'
 describe('the command line', () => {
   it('says which version it is', async () => {
     const printed: string[] = []
-    const shell = { env: {}, isTerminal: false, print: (text: string) => { printed.push(text) }, complain: () => {}, signal: new AbortController().signal }
+    const shell = { env: {}, isTerminal: false, print: (text: string) => { printed.push(text) }, printError: () => {}, signal: new AbortController().signal }
     for (const flag of ['--version', '-v']) expect(await run([flag], shell)).to.equal(0)
     const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
     expect(printed).to.deep.equal([version, version])
@@ -16,9 +16,9 @@ describe('the command line', () => {
 
   it('does not call done what it was told to end before it was', async () => {
     const said: string[] = []
-    const shell = { env: {}, isTerminal: false, print: () => {}, complain: (text: string) => { said.push(text) }, signal: AbortSignal.abort(new Error('told to end by SIGINT')) }
+    const shell = { env: {}, isTerminal: false, print: () => {}, printError: (text: string) => { said.push(text) }, signal: AbortSignal.abort(new Error('interrupted by SIGINT')) }
     for (const command of [['remove', 'g', 'k'], ['status']]) expect(await run([...command, '--url', 'http://127.0.0.1:9'], shell)).to.equal(1)
-    expect(said).to.deep.equal(Array(2).fill('groupcache: told to end by SIGINT'))
+    expect(said).to.deep.equal(Array(2).fill('groupcache: interrupted by SIGINT'))
   })
 
   it('says what to do when the port of the side door is taken', async () => {
@@ -26,19 +26,19 @@ describe('the command line', () => {
     await once(other, 'listening')
     const { port } = other.address() as AddressInfo
     const said: string[] = []
-    const shell = { env: {}, isTerminal: false, print: () => {}, complain: (text: string) => { said.push(text) }, signal: new AbortController().signal }
+    const shell = { env: {}, isTerminal: false, print: () => {}, printError: (text: string) => { said.push(text) }, signal: new AbortController().signal }
     try {
       expect(await run(['serve', '--discovery', 'none', '--http-port', String(port)], shell)).to.equal(1)
     } finally {
       other.close()
     }
-    expect(said).to.deep.equal([`groupcache: listen EADDRINUSE: address already in use 127.0.0.1:${port}: choose another port by --http-port, 0 for any that is free`])
+    expect(said).to.deep.equal([`groupcache: listen EADDRINUSE: address already in use 127.0.0.1:${port}: choose another port with --http-port, or 0 for any free port`])
   })
 
   for (const [how, expected] of [['dns:name', /dns port: expected a whole number .*, got undefined/], ['dns:name:x', /dns port: expected a whole number .*, got "x"/], ['dns:a b:1', /dns hostname: expected a DNS name/], ['/nonsense', /expected a multiaddr/]] as const) {
     it(`says in one line, with exit code 2, that there is no discovery as ${how}`, async () => {
       const said: string[] = []
-      const shell = { env: {}, isTerminal: false, print: () => {}, complain: (text: string) => { said.push(text) }, signal: new AbortController().signal }
+      const shell = { env: {}, isTerminal: false, print: () => {}, printError: (text: string) => { said.push(text) }, signal: new AbortController().signal }
       expect(await run(['serve', '--discovery', how], shell)).to.equal(2)
       expect(said).to.have.length(1)
       expect(said[0]).to.match(expected).and.match(/^groupcache: [^\n]+$/)

@@ -19,10 +19,10 @@ describe('an answer as a side door keeps it', () => {
     const badJson = Buffer.from(good)
     badJson[39] = 0x7d
     const rows: Array<[string, Uint8Array]> = [
-      ['is no answer', Buffer.alloc(0)], ['is no answer', Buffer.concat([Buffer.of(3), good.subarray(1)])], ['ends too soon', good.subarray(0, 45)], ['are no JSON', badJson],
+      ['is not a cached HTTP response', Buffer.alloc(0)], ['is not a cached HTTP response', Buffer.concat([Buffer.of(3), good.subarray(1)])], ['is truncated', good.subarray(0, 45)], ['are not JSON', badJson],
       ...[0, 101, 199, 600, 65_535].map(status => [`got ${status}`, withOther({ status })] as [string, Uint8Array]),
       ...[204, 205, 304].map(status => [`status ${status} with a body of 4 bytes`, withOther({ status })] as [string, Uint8Array]),
-      ['kept for NaN', withOther({ fresh: NaN })], ['kept for -1', withOther({ staleIfError: -1 })], ['stored at NaN', withOther({ storedAt: NaN })], ['stored at Infinity', withOther({ storedAt: Infinity })]
+      ['lifetime of NaN', withOther({ fresh: NaN })], ['lifetime of -1', withOther({ staleIfError: -1 })], ['stored at NaN', withOther({ storedAt: NaN })], ['stored at Infinity', withOther({ storedAt: Infinity })]
     ]
     for (const [message, bytes] of rows) expect(() => decodeEnvelope(bytes), message).to.throw(EnvelopeError, message)
   })

@@ -1,7 +1,7 @@
 // What an origin's headers say, as a table: RFC 9111, RFC 5861 and RFC 9213.
 
 import { expect } from 'chai'
-import { judge, parseCacheControl, parseDate } from '../../../../src/integrations/http-server/freshness.js'
+import { freshnessOf, parseCacheControl, parseDate } from '../../../../src/integrations/http-server/origin/freshness.js'
 
 const DEFAULTS = { ttl: 60_000, negativeTtl: 10_000, staleWhileRevalidate: 7_000, staleIfError: 8_000 }
 const NOW = Date.parse('2026-01-01T00:00:00Z')
@@ -78,19 +78,19 @@ const DATES: Record<string, string> = {
 describe('how long an answer of the origin lives', () => {
   for (const [what, status, headers, times, other] of TABLE) {
     it(`with ${what}: ${times === undefined ? 'it is not kept' : `${times.join(', ')} s`}`, () => {
-      const verdict = judge({ status, headers: new Headers(headers) }, DEFAULTS, { ...EXCHANGE, ...other })
+      const verdict = freshnessOf({ status, headers: new Headers(headers) }, DEFAULTS, { ...EXCHANGE, ...other })
       expect(verdict === undefined ? undefined : [verdict.fresh, verdict.staleWhileRevalidate, verdict.staleIfError]).to.deep.equal(times?.map(seconds => seconds * 1_000))
     })
   }
 
   it('is a tenth of the time since it changed where no ttl is set, and two seconds where it does not say that', () => {
-    const fresh = (headers: Record<string, string>, status = 200): number | undefined => judge({ status, headers: new Headers(headers) }, { ...DEFAULTS, ttl: 'heuristic', negativeTtl: 'heuristic' }, EXCHANGE)?.fresh
+    const fresh = (headers: Record<string, string>, status = 200): number | undefined => freshnessOf({ status, headers: new Headers(headers) }, { ...DEFAULTS, ttl: 'heuristic', negativeTtl: 'heuristic' }, EXCHANGE)?.fresh
     expect([fresh({}), fresh({}, 404)]).to.deep.equal([2_000, 2_000])
     expect([fresh({ 'last-modified': 'Wed, 31 Dec 2025 23:40:00 GMT' }), fresh({ 'last-modified': 'Wed, 31 Dec 2014 23:50:00 GMT' })]).to.deep.equal([120_000, 86_400_000])
   })
 
   it('is bounded, however large its number', () => {
-    expect(judge({ status: 200, headers: new Headers({ 'cache-control': `max-age=${'9'.repeat(50)}` }) }, DEFAULTS, EXCHANGE)?.fresh).to.equal(2 ** 31 * 1_000)
+    expect(freshnessOf({ status: 200, headers: new Headers({ 'cache-control': `max-age=${'9'.repeat(50)}` }) }, DEFAULTS, EXCHANGE)?.fresh).to.equal(2 ** 31 * 1_000)
   })
 
   it('is read from directives with commas in quotes', () => {

@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import { Waits } from '../../../../src/observability/usage/waits.js'
-import { History } from '../../../../src/integrations/http-server/history.js'
+import { History } from '../../../../src/integrations/http-server/dashboard/history.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Figures } from '../../../../src/rpc/wire/figures.js'
 
 /** A member that has counted so many gets, half of them from its memory, `uptime` milliseconds after its start, and noted some before. */
-function told (gets: number, { uptime = 1e6, past = [], waits = [] }: { uptime?: number, past?: Array<{ ago: number, gets: number }>, waits?: Figures['waits'] } = {}): Figures {
+function figuresOf (gets: number, { uptime = 1e6, past = [], waits = [] }: { uptime?: number, past?: Array<{ ago: number, gets: number }>, waits?: Figures['waits'] } = {}): Figures {
   return {
     version: '',
     runtime: '',
@@ -24,9 +24,9 @@ describe('the history of a cluster', () => {
     const now = Date.now()
     // 100 gets a second, and 10 a second since five minutes ago
     const steady = (offset: number): Array<{ ago: number, gets: number }> => Array.from({ length: 60 }, (_, i) => ({ ago: (60 - i) * 10_000 - offset, gets: i * 1_000 }))
-    history.learn('a', told(59_000 + 1_000, { past: steady(0) }), now)
-    history.learn('b', told(59_000 + 300, { past: steady(7_000) }), now)
-    history.learn('c', told(3_000, { past: Array.from({ length: 30 }, (_, i) => ({ ago: (30 - i) * 10_000, gets: i * 100 })) }), now)
+    history.addPast('a', figuresOf(59_000 + 1_000, { past: steady(0) }), now)
+    history.addPast('b', figuresOf(59_000 + 300, { past: steady(7_000) }), now)
+    history.addPast('c', figuresOf(3_000, { past: Array.from({ length: 30 }, (_, i) => ({ ago: (30 - i) * 10_000, gets: i * 100 })) }), now)
     const { at, gets, cached } = history.columns()
     expect(at.length).to.be.within(59, 60)
     expect(gets[10]).to.be.closeTo(200, 1)
@@ -37,15 +37,15 @@ describe('the history of a cluster', () => {
 
   it('counts the past of a member once, though it was given up and is back', () => {
     const history = new History()
-    for (let i = 0; i < 2; i++) history.learn('a', told(60_000, { past: [{ ago: 600_000, gets: 0 }] }), Date.now())
+    for (let i = 0; i < 2; i++) history.addPast('a', figuresOf(60_000, { past: [{ ago: 600_000, gets: 0 }] }), Date.now())
     expect(history.columns().gets[10]).to.equal(100)
   })
 
   it('has what each second brought, and how long callers waited', () => {
     const history = new History()
     const [tenth, slow] = [10, 40]
-    const before = told(1_000, { waits: [[tenth, 5]] })
-    const figures = told(1_200, { uptime: 1e6 + 2_000, waits: [[tenth, 95], [slow, 10]] })
+    const before = figuresOf(1_000, { waits: [[tenth, 5]] })
+    const figures = figuresOf(1_200, { uptime: 1e6 + 2_000, waits: [[tenth, 95], [slow, 10]] })
     history.add(Date.now(), new Map([['a', { before, figures }], ['new', { figures }]]))
     expect(history.latest).to.deep.include({ gets: 100, hits: 50, cached: 100, median: 0, p99: Waits.timeOf(slow) })
     expect(history.length).to.equal(1)
@@ -54,7 +54,7 @@ describe('the history of a cluster', () => {
   it('tells what a deploy cost', () => {
     const history = new History()
     const now = Date.now()
-    const loaded = (loads: number, second: number): Figures => ({ ...told(0, { uptime: second * 1_000 }), groups: [{ ...NO_FIGURES, loads }] })
+    const loaded = (loads: number, second: number): Figures => ({ ...figuresOf(0, { uptime: second * 1_000 }), groups: [{ ...NO_FIGURES, loads }] })
     let loads = 0
     for (let i = 0; i < 100; i++) {
       const before = loaded(loads, i)
@@ -68,7 +68,7 @@ describe('the history of a cluster', () => {
   it('ends after ten minutes', () => {
     const history = new History()
     const now = Date.now()
-    for (let i = 0; i < 700; i++) history.add(now + i * 1_000, new Map([['a', { before: told(i), figures: told(i + 5, { uptime: 1e6 + 1_000 }) }]]))
+    for (let i = 0; i < 700; i++) history.add(now + i * 1_000, new Map([['a', { before: figuresOf(i), figures: figuresOf(i + 5, { uptime: 1e6 + 1_000 }) }]]))
     expect(history.length).to.equal(601)
     expect(history.curves()['a']).to.have.length(60)
   })

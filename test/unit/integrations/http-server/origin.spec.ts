@@ -3,7 +3,8 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Socket, createServer } from 'node:net'
-import { OriginUrls, askOrigin } from '../../../../src/integrations/http-server/origin.js'
+import { OriginUrls } from '../../../../src/integrations/http-server/origin/origin-urls.js'
+import { askOrigin } from '../../../../src/integrations/http-server/origin/request.js'
 import { patch } from '../../../support/patch.js'
 import { rejection } from '../../../support/thrown.js'
 import { until } from '../../../support/until.js'
@@ -81,9 +82,9 @@ describe('a request to an origin fails', () => {
     expect(bytes).to.equal(sent.length)
   })
 
-  it('when the origin goes over to another protocol', async () => {
+  it('when the origin switches to another protocol', async () => {
     const url = await originSaying('HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
-    expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message).to.equal('expected an answer of HTTP, and the origin went over to another protocol')
+    expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message).to.equal('expected an HTTP response, but the origin switched to another protocol')
   })
 })
 

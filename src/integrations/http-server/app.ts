@@ -1,0 +1,113 @@
+// The HTTP server without its socket: creates its groups on the member, and routes requests to their handlers.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { Hono } from 'hono'
+import { secureHeaders } from 'hono/secure-headers'
+import { DuplicateGroupError } from '../../api/errors.js'
+import { MAX_NAME_BYTES, TURNS_GROUP } from '../../util/constants.js'
+import { HotKeys, internalsOf } from '../internals.js'
+import { serveAssets } from './assets.js'
+import { isReady } from './context.js'
+import { ClusterMonitor } from './dashboard/cluster-monitor.js'
+import { lastDay } from './dashboard/day.js'
+import { EventStreams } from './dashboard/event-streams.js'
+import { LocalStatus } from './dashboard/local-status.js'
+import { guard } from './guards.js'
+import { HttpError, errorResponse } from './http-error.js'
+import { handleKey, handleOperation } from './operations.js'
+import { askOrigin } from './origin/request.js'
+import { applicationGroup, createGroup, storeGroup } from './served-group.js'
+import type { Group } from '../../api/types/group.js'
+import type { ServerEnv, ServerState } from './context.js'
+import type { SideDoorSettings } from './options.js'
+
+export interface HttpApp {
+  groups: ReadonlyMap<string, Group<Uint8Array>>
+  fetch: Hono<ServerEnv>['fetch']
+  /** Ends timers and event streams. */
+  close (): void
+}
+
+/** The group of {@link ServerState.locks} of each member, which all its servers share. */
+const lockGroups = new WeakMap<object, Group<unknown>>()
+
+/**
+ * @param ask - sends requests to origins
+ * @throws DuplicateGroupError when the member has a group of one of the names
+ */
+export function createApp (settings: SideDoorSettings, ask = askOrigin): HttpApp {
+  const { cache, metrics } = settings
+  const internals = internalsOf(cache)
+  // checks all names before creating any group, because a group cannot be dropped again. A store may already have
+  // created them for other members
+  for (const [name, own] of settings.groups) {
+    if (!('group' in own) && !internals.isStore && Object.hasOwn(cache.stats().groups, name)) {
+      throw new DuplicateGroupError(name)
+    }
+  }
+  const served = new Map(Array.from(settings.groups, ([name, own]) => {
+    if ('group' in own) return [name, applicationGroup(own.group)]
+    const isOfStore = own.origin === undefined && internals.isStore
+    return [name, isOfStore ? storeGroup(cache.group(name)) : createGroup(name, own, settings, ask)]
+  }))
+  const locks = lockGroups.get(cache) ?? cache.group(TURNS_GROUP)
+  lockGroups.set(cache, locks)
+  const server: ServerState = { ...settings, internals, served, locks, hotKeys: new HotKeys() }
+  const local = new LocalStatus(server)
+  const streams = new EventStreams()
+  let monitor: ClusterMonitor | undefined
+
+  const app = new Hono<ServerEnv>()
+  app.onError(errorResponse)
+  app.notFound(c => errorResponse(new HttpError(404, 'NotFound', 'no such route; the manual lists all routes'), c))
+  app.use(
+    secureHeaders({ strictTransportSecurity: false, xFrameOptions: 'DENY', removePoweredBy: false, overwrite: false }),
+    guard(settings)
+  )
+  serveAssets(app)
+  app.get('/healthz', c => c.json({ status: 'ok' }))
+  app.get('/readyz', c => {
+    if (!isReady(server)) throw new HttpError(503, 'NotReady', 'the member has not started, or is stopping')
+    return c.json({ status: 'ready' })
+  })
+  app.get('/metrics', async c => {
+    if (metrics === undefined) throw new HttpError(404, 'NoMetrics', 'this server was created without metrics')
+    return c.body(await metrics(), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
+  })
+  app.use('/v1/*', async (c, next) => {
+    await next()
+    const { headers } = c.res
+    // everything but cached values changes from moment to moment
+    if (!headers.has('cache-control') && !headers.has('cache-status')) headers.set('Cache-Control', 'no-store')
+  })
+  app.get('/v1/status', c => c.json(local.status()))
+  app.get('/v1/members', c => c.json({ members: local.members() }))
+  app.delete('/v1/members', c => {
+    const { name = '', id = '' } = c.req.query()
+    if (name === '' || [name, id].some(text => Buffer.byteLength(text) > MAX_NAME_BYTES)) {
+      throw new InvalidParametersError(
+        `query: expected name=… and id=… of a member that died, each of at most ${MAX_NAME_BYTES} bytes`
+      )
+    }
+    internals.dismiss({ name, id })
+    return c.body(null, 204)
+  })
+  app.get('/v1/events', c => streams.open(c, send => local.subscribe(send)))
+  app.get('/v1/cluster', c => streams.open(c, send => {
+    if (monitor === undefined || monitor.isStopped) monitor = new ClusterMonitor(server, local)
+    return monitor.subscribe(send)
+  }))
+  app.get('/v1/day', async c => c.json(await lastDay(server)))
+  app.all('/v1/:target{[^/]+:[^/:]+}', c => handleOperation(server, c, c.req.param('target')))
+  app.all('/v1/:group/:key{[\\s\\S]*}', c => handleKey(server, c))
+
+  const writable = [...served].filter(([, { isWritable }]) => isWritable)
+  return {
+    groups: new Map(writable.map(([name, { group }]) => [name, group as Group<Uint8Array>])),
+    fetch: app.fetch,
+    close () {
+      streams.close()
+      local.close()
+    }
+  }
+}

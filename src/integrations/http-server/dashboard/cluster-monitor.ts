@@ -1,0 +1,263 @@
+// Produces the events of `GET /v1/cluster`. It asks all members for their figures once a second, and adds them up. A
+// monitor starts with its first subscriber and stops with its last, so no member is asked while nobody is watching.
+//
+//   history   at first, and again when a member reports more of the time before monitoring began
+//   curves    every ten seconds: each member's gets per second, by peer id
+//   look      every second: a ClusterSnapshot
+//   failed    the monitor has stopped, with this error message
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../../api/errors.js'
+import { MAX_SHOWN, isPresent } from '../../internals.js'
+import { isReady } from '../context.js'
+import { sumBy, topKeys } from './aggregate.js'
+import { summarizeGroups } from './group-summary.js'
+import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.js'
+import { HISTORY_SPAN, History } from './history.js'
+import { keyUsageOf } from './key-usage.js'
+import { MemberPoller } from './member-poller.js'
+import { pageUrlOf } from './page-url.js'
+import { SteadyVerdict } from './steady-verdict.js'
+import { MAX_MARKS, timelineOf, withRemovals } from './timeline.js'
+import { verdictOf } from './verdict.js'
+import type { Figures } from '../../internals.js'
+import type { ServerState } from '../context.js'
+import type { SendEvent } from './event-streams.js'
+import type { LocalStatus } from './local-status.js'
+import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './snapshot.js'
+import type { Timeline } from './timeline.js'
+
+const SECOND = 1_000
+/** Milliseconds that a round waits for the members' answers. */
+const ROUND_TIMEOUT = 250
+/** Milliseconds between the first two rounds: a rate needs two answers. */
+const FIRST_INTERVAL = 500
+/** Milliseconds after which a member's last answer is left out of the sums. */
+const MAX_ANSWER_AGE = 2_000
+/**
+ * Slow gets are ignored for this many milliseconds after a member joined or left: gets that waited for it stay in the
+ * counts for half a minute.
+ */
+const DISTURBED_FOR = 45_000
+/** Loads count towards a deploy until this many milliseconds after its last join or leave. */
+const DEPLOY_TAIL = 30_000
+const MAX_HOTTEST = 12
+
+type Answered = MemberPoller & { figures: Figures }
+
+export class ClusterMonitor {
+  readonly #server: ServerState
+  readonly #local: LocalStatus
+  readonly #subscribers = new Set<SendEvent>()
+  readonly #pollers = new Map<string, MemberPoller>()
+  readonly #history = new History()
+  readonly #verdict = new SteadyVerdict()
+  readonly #stopping = new AbortController()
+  #snapshot: ClusterSnapshot | undefined
+
+  constructor (server: ServerState, local: LocalStatus) {
+    this.#server = server
+    this.#local = local
+    // an error here must not end the process; the next subscriber gets a new monitor
+    this.#run().catch((err: unknown) => {
+      this.#publish('failed', messageOf(err))
+      this.#stopping.abort()
+    })
+  }
+
+  get isStopped (): boolean {
+    return this.#stopping.signal.aborted
+  }
+
+  /** @returns a function that unsubscribes */
+  subscribe (send: SendEvent): () => void {
+    this.#subscribers.add(send)
+    if (this.#snapshot !== undefined) {
+      send('history', this.#history.columns())
+      send('curves', this.#history.curves())
+      send('look', this.#snapshot)
+    }
+    return () => {
+      this.#subscribers.delete(send)
+      if (this.#subscribers.size === 0) this.#stopping.abort()
+    }
+  }
+
+  #publish (event: string, data: unknown): void {
+    for (const send of this.#subscribers) send(event, data)
+  }
+
+  /** Rejects when the monitor stops. */
+  #sleep (ms: number): Promise<void> {
+    return sleep(Math.max(0, ms), undefined, { signal: this.#stopping.signal, ref: false })
+  }
+
+  async #run (): Promise<void> {
+    await this.#poll()
+    await this.#sleep(FIRST_INTERVAL)
+    for (let next = performance.now(), last = next; ; next = Math.max(next + SECOND, performance.now())) {
+      await this.#poll()
+      const elapsed = performance.now() - last
+      last += elapsed
+      // time in which this member stalled does not count as silence of the others
+      for (const poller of this.#pollers.values()) poller.answeredAt += Math.max(0, elapsed - SECOND - ROUND_TIMEOUT)
+      this.#update()
+      await this.#sleep(next + SECOND - performance.now())
+    }
+  }
+
+  /** Asks all members for their figures. Resolves when all have answered, or after ROUND_TIMEOUT. */
+  async #poll (): Promise<void> {
+    const { cache, internals } = this.#server
+    const ids = cache.members.map(({ peerId }) => peerId.toString())
+    for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
+    const keys = this.#snapshot?.whole.hottest.filter(({ key }) => key.length <= MAX_SHOWN) ?? []
+    const answers = ids.map(id => {
+      const poller = this.#pollers.get(id) ?? new MemberPoller(id, internals)
+      this.#pollers.set(id, poller)
+      return poller.poll(keys, this.#history)
+    })
+    await Promise.race([Promise.all(answers), this.#sleep(ROUND_TIMEOUT)])
+  }
+
+  #update (): void {
+    const now = performance.now()
+    const at = Date.now()
+    const history = this.#history
+    const previous = this.#snapshot?.whole
+    const pollers = [...this.#pollers.values()]
+    const answeredById = new Map([...this.#pollers].filter(([, { figures, answeredAt }]) =>
+      figures !== undefined && now - answeredAt < MAX_ANSWER_AGE) as Array<[string, Answered]>)
+    const answered = [...answeredById.values()]
+    const hasNewHistory = history.hasNewPast || previous === undefined
+    history.add(at, answeredById)
+    const rates = history.latest
+    const local = this.#local.snapshot()
+    const news = pollers.flatMap(poller => poller.news ?? [])
+    const timeline = timelineOf(news, this.#server.cache.members)
+    const members = this.#members(timeline, now)
+    const groups = summarizeGroups(answered, previous?.groups)
+    // slow gets say nothing about the cluster while a member joins, leaves or stalls, or if they ran in a member that
+    // has just started
+    const isDisturbed = pollers.some(({ maxDelay }) => maxDelay > SECOND) ||
+      timeline.marks.some(mark => at - mark.at < DISTURBED_FOR) ||
+      members.some(({ findings }) => findings.some(({ manual }) => manual === HELP.silent.manual))
+    const warm = answered
+      .map(({ figures }) => figures)
+      .filter(({ process }) => !isDisturbed && process.uptime >= WARM_UP)
+    const verdict = verdictOf(
+      {
+        isStopped: !isReady(this.#server),
+        members,
+        groups,
+        missing: timeline.missing.map(({ name }) => name),
+        gets: sumBy(
+          warm.flatMap(({ groups }) => groups),
+          group => group.recentGets
+        ),
+        slow: sumBy(warm, ({ process }) => process.recentSlow),
+        rates
+      },
+      previous?.verdict
+    )
+    for (const mark of timeline.marks) {
+      // new members go on loading what was not handed over to them for a moment
+      if (mark.since !== undefined) mark.loads = history.extraLoads(mark.since, mark.at + DEPLOY_TAIL)
+    }
+    this.#snapshot = {
+      ...local,
+      name: local.displayName,
+      members,
+      whole: {
+        at,
+        verdict: this.#verdict.next(verdict, now),
+        rates,
+        groups,
+        hottest: this.#hottest(answered),
+        marks: withRemovals(timeline.marks, this.#server.internals, HISTORY_SPAN).slice(0, MAX_MARKS),
+        holdings: keyUsageOf(news)
+      }
+    }
+    if (hasNewHistory) this.#publish('history', history.columns())
+    if (hasNewHistory || history.hasNewCurves) this.#publish('curves', history.curves())
+    this.#publish('look', this.#snapshot)
+  }
+
+  #members ({ missing, dismissed }: Timeline, now: number): MemberSummary[] {
+    const known = this.#local.members(HISTORY_SPAN)
+    const names = new Set(known.filter(isPresent).map(({ name }) => name))
+    const views = [
+      // hides a gone member whose name a present member has taken: a mark shows that change
+      ...known.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))),
+      ...missing.filter(({ id }) => !known.some(({ peerId }) => peerId === id)).map(unseenMember)
+    ]
+    const members = views.map(view => {
+      const poller = this.#pollers.get(view.peerId)
+      return {
+        ...view,
+        view,
+        poller,
+        isMissing: missing.some(({ id }) => id === view.peerId),
+        isOld: poller?.isOld === true,
+        silentFor: now - (poller?.answeredAt ?? now),
+        measured: poller?.measurements(view.self)
+      }
+    })
+    const findingsOf = memberFindings(members)
+    const ownAddresses = this.#server.cache.multiaddrs.map(String)
+    return members.map(member => {
+      const { view, poller, isMissing, silentFor } = member
+      const findings = findingsOf(member)
+      const isUp = isPresent(view) && silentFor <= SILENT_AFTER
+      return {
+        ...view,
+        name: view.displayName,
+        findings,
+        place: RANKS[!isPresent(view) && findings[0]?.level === 'note' ? 'gone' : findings[0]?.level ?? 'well'],
+        isMissing,
+        page: isUp ? pageUrlOf(poller?.news?.news.door ?? '', view.multiaddrs, ownAddresses) : null,
+        figures: poller?.summary()
+      }
+    })
+  }
+
+  #hottest (answered: Answered[]): KeySummary[] {
+    const { served, internals } = this.#server
+    const reports = answered.flatMap(({ figures }) => figures.hottest)
+    return topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate })).map(
+      ({ group, key, rate }) => {
+        const answers = answered.flatMap(({ keys, figures }) =>
+          keys.flatMap((asked, i) => (asked.group === group && asked.key === key ? [figures.held[i]] : []))
+        )
+        const held = answers.flatMap(answer => answer ?? [])
+        // the owner of a truncated key is unknown
+        const owner =
+          key.length > MAX_SHOWN ? undefined : (served.get(group)?.group.owner(key) ?? internals.ownerOf(key))
+        return {
+          group,
+          key,
+          rate,
+          owner: owner?.displayName ?? null,
+          bytes: held[0]?.bytes ?? null,
+          copies: answers.length === 0 ? null : held.filter(({ where }) => where === 'hot').length
+        }
+      }
+    )
+  }
+}
+
+/** A member that died before this one started. */
+function unseenMember ({ name, id, at }: Timeline['missing'][number]): MemberView {
+  return {
+    name,
+    displayName: name,
+    peerId: id,
+    self: false,
+    state: 'dead',
+    weight: 1,
+    incarnation: 0,
+    multiaddrs: [],
+    share: 0,
+    since: Date.now() - at
+  }
+}

@@ -1,0 +1,74 @@
+// Adds up the figures of each group over all members.
+
+import { groupBy, sumBy, topKeys } from './aggregate.js'
+import { groupFindings } from './health.js'
+import type { Finding, GroupTotal } from './health.js'
+import type { FiguresPair } from './history.js'
+import type { GroupFigures } from '../../internals.js'
+
+/** A group's figures, summed over all members. Rates are per second. */
+export interface GroupSummary extends GroupTotal {
+  findings: Finding[]
+  gets: number
+  hits: number
+  loads: number
+  loadErrors: number
+  evictions: number
+  items: number
+  /** Values that other members own: `copies` are local copies, `seconds` are replicas. */
+  copies: number
+  seconds: number
+  bytes: number
+  /** The group's memory limit; 0 = unknown. */
+  maxBytes: number
+  /** The mean milliseconds of the loads that ended in the last second; null = none ended. */
+  loadTime: number | null
+  slowest: GroupFigures['slowest']
+}
+
+const MAX_SLOWEST = 3
+/** The figures that are summed under their own names. */
+const SUMS = [
+  'items', 'maxBytes', 'recentGets', 'recentFailed', 'recentEvictions', 'recentAgain', 'failedKeys', 'running', 'missed'
+] as const
+
+/** @param previous - the last result @returns the groups in trouble first, then the busiest */
+export function summarizeGroups (members: readonly FiguresPair[], previous: GroupSummary[] = []): GroupSummary[] {
+  const reports = members.flatMap(({ before, figures }) => figures.groups.map(group => ({
+    ...group,
+    before: before?.groups.find(({ name }) => name === group.name),
+    seconds: (figures.process.uptime - (before?.process.uptime ?? Infinity)) / 1_000
+  })))
+  return Array.from(groupBy(reports, ({ name }) => name), ([name, parts]) => {
+    type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure'>
+    const sum = (field: Counter): number => sumBy(parts, part => part[field])
+    const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count }) =>
+      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - before[field]) / seconds)
+    const [lastFailed] = parts.filter(({ failure }) => failure !== '').sort((a, b) => a.failedAgo - b.failedAgo)
+    const summary = {
+      name,
+      ...Object.fromEntries(SUMS.map(field => [field, sum(field)])) as Record<typeof SUMS[number], number>,
+      members: parts.length,
+      gets: rate('gets'),
+      hits: rate('mainHits') + rate('hotHits'),
+      loads: rate('loads'),
+      loadErrors: rate('loadErrors'),
+      evictions: rate('evictions'),
+      copies: sum('hotItems'),
+      seconds: sum('secondItems'),
+      bytes: sum('bytes') + sum('hotBytes') + sum('secondBytes'),
+      loadTime: rate('loadsEnded') === 0 ? null : rate('loadMs') / rate('loadsEnded'),
+      slowest: topKeys(parts.flatMap(({ slowest }) => slowest), 'ms', MAX_SLOWEST),
+      failure: lastFailed?.failure ?? '',
+      failedAgo: lastFailed?.failedAgo ?? 0,
+      unanswered: Math.max(...parts.map(part => part.unanswered)),
+      recentMs: Math.max(1, ...parts.map(part => part.recentMs))
+    }
+    return { ...summary, findings: groupFindings(summary, previous.find(group => group.name === name)?.findings) }
+  }).sort((a, b) => b.findings.length - a.findings.length || traffic(b) - traffic(a) || (a.name < b.name ? -1 : 1))
+}
+
+/** Rounds coarsely, so that groups that are about equally busy do not swap rows all the time. */
+function traffic ({ recentGets }: GroupSummary): number {
+  return Math.round(Math.log2(1 + recentGets))
+}

@@ -1,0 +1,215 @@
+// Finds the members and groups that stand out, and says what to do about them. Pure rules: the live page and the
+// command line show their results.
+
+import { isPresent, isTooSmall, loaderTrouble } from '../../internals.js'
+import { count, duration, percent } from '../page/format.js'
+import { groupBy, median } from './aggregate.js'
+import type { Member } from '../../../api/types/group.js'
+import type { GroupFacts } from '../../internals.js'
+
+/** One sentence of advice, and the anchor of a longer section in docs/troubleshooting.md. */
+export interface Help { advice: string, manual: string }
+
+export interface Finding extends Partial<Help> {
+  /** 'bad': callers get errors. 'warn': somebody should check. 'note': for information. */
+  level: 'bad' | 'warn' | 'note'
+  text: string
+}
+
+/** What a member has reported. Counts cover the last half minute; times are milliseconds. */
+export interface MemberMeasurements {
+  version: string
+  uptime: number
+  /** The round trip of a request for its figures; undefined for the member that asks. */
+  took: number | undefined
+  /** The longest delay of its event loop, and the number of seconds with a delay over HIGH_DELAY. */
+  delay: number
+  delayedSeconds: number
+  /**
+   * It used the CPU in most of those seconds. Otherwise its machine had no CPU time for it, or it waited for a file.
+   */
+  isComputing: boolean
+  /** How many members it sees, or saw a moment ago. */
+  sees: number
+  gets: number
+  errors: number
+}
+
+export interface MemberFacts extends Pick<Member, 'state' | 'weight'> {
+  /** The member died, and is expected back. */
+  isMissing: boolean
+  /** The member's share of the keys, from 0 to 1. */
+  share: number
+  /** Milliseconds since the member was first seen, or since it left or died. */
+  since: number
+  /** The member runs version 0.1, whose figures cannot be read. */
+  isOld: boolean
+  /** Milliseconds since the member last reported its figures. */
+  silentFor: number
+  /** Undefined until the member has reported figures. */
+  measured: MemberMeasurements | undefined
+}
+
+/** A member that reports nothing for this many milliseconds is frozen, or cut off. */
+export const SILENT_AFTER = 3_000
+/** Members learn of each other within this many milliseconds. */
+const SETTLED_AFTER = 10_000
+/** A process that has just started compiles, connects and fills its memory, so it is not compared with the others. */
+export const WARM_UP = 60_000
+const SLOW = { factor: 10, ms: 100, alwaysMs: 1_000 }
+/**
+ * Milliseconds of event loop delay that count as high. A single delay may be a large value or the garbage collector.
+ */
+export const HIGH_DELAY = 400
+const MIN_DELAYED_SECONDS = 5
+const FAILING = { factor: 3, share: 0.05, count: 10 }
+const BUSY = { factor: 3, gets: 3_000 }
+/** If this share of a group's gets fails, the finding is 'bad'. */
+const BAD_FAILURE_SHARE = 0.1
+
+/** Advice by the anchor of its section. */
+const help = (manual: string, advice: string): Help => ({ advice, manual })
+
+export const HELP = {
+  missing: help('a-member-died', 'Start it again. If it is not coming back, dismiss it on the live page.'),
+  silent: help('a-member-does-not-answer', 'The others take over its keys within seconds. ' +
+    'If it stays silent, its process hangs or its machine is cut off: restart it.'),
+  name: help('two-members-have-one-name', 'Give each process a unique name.'),
+  sees: help('a-process-finds-no-others', 'Open the port of each member to all others.'),
+  slow: help('a-member-is-slow', 'Check the CPU and the network of its machine.'),
+  blocked: help('a-blocked-event-loop', 'Move long computations out of its event loop.'),
+  starved: help('a-member-is-slow', 'Check what else runs on its machine, and raise its CPU limit if it has one.'),
+  loads: help('a-loader-fails', "Check this member's configuration, its network and its database connections."),
+  outage: help(
+    'a-loader-fails',
+    "Fix the loader's source, such as the database. Until then, only cached values are served."
+  ),
+  failing: help(
+    'a-loader-fails',
+    'If a record does not exist, return null from the loader: null is cached, errors are not.'
+  ),
+  hanging: help(
+    'a-loader-fails',
+    "Check the loader's source, such as the database: it accepts queries but does not answer."
+  ),
+  memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
+  gets: help(
+    'slow-gets',
+    'Their loads are slow: check the slowest loads on the live page, or set staleWhileRevalidate.'
+  )
+}
+
+export const warning = (text: string, help: Help, level: Finding['level'] = 'warn'): Finding => ({
+  level,
+  text,
+  ...help
+})
+const note = (text: string): Finding => ({ level: 'note', text })
+
+/** Returns a function that lists a member's findings, the worst first. It compares the member with all of `members`. */
+export function memberFindings (members: readonly MemberFacts[]): (member: MemberFacts) => Finding[] {
+  const present = members.filter(isPresent)
+  const reports = present.flatMap(({ measured }) => measured ?? [])
+  const typical = {
+    took: median(reports.flatMap(({ took }) => took ?? [])),
+    gets: median(reports.map(({ gets }) => gets)),
+    errorShare: median(reports.map(errorShare)),
+    version: [...groupBy(reports, ({ version }) => version)].sort((a, b) => b[1].length - a[1].length)[0]?.[0]
+  }
+
+  function * ofPresence ({ state, weight, share, since, isOld, silentFor, measured }: MemberFacts): Generator<Finding> {
+    if (!isOld && silentFor > SILENT_AFTER) yield warning(`has not answered for ${duration(silentFor)}`, HELP.silent)
+    // only a note: the member still answers here, and one lost probe is harmless
+    else if (state === 'suspect') yield note('did not answer another member in time')
+    if (isOld) yield note('runs version 0.1, whose figures are not shown here')
+    if (since < SETTLED_AFTER) return
+    if (share === 0 && weight > 0 && present.some(other => other.share > 0)) {
+      yield warning('owns no keys, because another member has its name', HELP.name)
+    }
+    const sees = measured?.sees ?? Infinity
+    if (sees < present.length && present.every(other => other.since >= SETTLED_AFTER)) {
+      yield warning(`sees ${sees} of ${present.length} members`, HELP.sees)
+    }
+  }
+
+  function * ofMeasurements ({ measured, silentFor }: MemberFacts): Generator<Finding> {
+    if (measured === undefined || silentFor > SILENT_AFTER) return
+    const { took = 0, delay, delayedSeconds, isComputing, gets, errors, version, uptime } = measured
+    if (version !== typical.version) yield note(`runs version ${version}, most run ${typical.version}`)
+    if (uptime < WARM_UP) return
+    if (took > SLOW.ms && took > SLOW.factor * typical.took) {
+      const factor = Math.round(took / typical.took)
+      yield warning(`answers ${factor} times slower than the others, in ${duration(took)}`, HELP.slow)
+    } else if (took > SLOW.alwaysMs) {
+      yield warning(`takes ${duration(took)} to answer`, HELP.slow)
+    }
+    if (delayedSeconds >= MIN_DELAYED_SECONDS) {
+      yield isComputing
+        ? warning(`stalls for up to ${duration(delay)}: something blocks its event loop`, HELP.blocked)
+        : warning(`gets no CPU time for up to ${duration(delay)}`, HELP.starved)
+    }
+    const failsAlone = errorShare(measured) > FAILING.factor * typical.errorShare
+    if (errors >= FAILING.count && errors > FAILING.share * gets && failsAlone) {
+      yield warning(`fails for ${percent(Math.min(1, errors / gets))} of its gets, and the others do not`, HELP.loads)
+    }
+    if (gets > BUSY.gets && gets > BUSY.factor * typical.gets && typical.gets > 0) {
+      yield note(`handles ${Math.round(gets / typical.gets)} times as many gets as the others`)
+    }
+  }
+
+  return member => {
+    if (isPresent(member)) return [...ofPresence(member), ...ofMeasurements(member)].sort(worstFirst)
+    const when = member.since < 1_000 ? 'a moment ago' : `${duration(member.since)} ago`
+    if (member.state === 'left') return [note(`left ${when}`)]
+    return [member.isMissing ? warning(`died ${when} and is not back`, HELP.missing) : note(`died ${when}`)]
+  }
+}
+
+function errorShare ({ errors, gets }: MemberMeasurements): number {
+  return gets === 0 ? 0 : errors / gets
+}
+
+/** A group's figures, summed over all members. */
+export interface GroupTotal extends GroupFacts {
+  name: string
+  /** The error of the last load that failed in the last ten minutes; '' = none failed. */
+  failure: string
+  /** The milliseconds over which `recentAgain` was counted. */
+  recentMs: number
+}
+
+/**
+ * Returns the findings of a group, the worst first.
+ * @param previous - its last findings: they stay until the trouble is clearly over
+ */
+export function groupFindings (group: GroupTotal, previous: readonly Finding[] = []): Finding[] {
+  const { name, failure, recentFailed, recentGets, recentAgain, recentMs, unanswered } = group
+  const had = (help: Help): boolean => previous.some(({ manual }) => manual === help.manual)
+  const findings: Finding[] = []
+  const reason = failure === '' ? '' : `: ${failure}`
+  const trouble = loaderTrouble(group, had(HELP.outage))
+  if (trouble === 'outage') findings.push(warning(`no value of ${name} can be loaded${reason}`, HELP.outage, 'bad'))
+  if (trouble === 'hanging') {
+    findings.push(warning(`no load of ${name} has finished for ${duration(unanswered)}`, HELP.hanging, 'bad'))
+  }
+  if (trouble === 'failing') {
+    // a 'bad' finding stays 'bad' until the trouble is over
+    const isBad = previous.some(({ level }) => level === 'bad') || recentFailed >= BAD_FAILURE_SHARE * recentGets
+    const share = percent(Math.min(1, recentFailed / recentGets))
+    findings.push(warning(`${share} of the gets of ${name} fail${reason}`, HELP.failing, isBad ? 'bad' : 'warn'))
+  }
+  if (isTooSmall(group, had(HELP.memory))) {
+    const rate = count(recentAgain / recentMs * 1_000)
+    findings.push(
+      warning(`${name} has too little memory: ${rate} values per second are evicted and loaded again`, HELP.memory)
+    )
+  }
+  return findings
+}
+
+/** Lower is worse. */
+export const RANKS = { bad: 0, warn: 1, note: 2, well: 3, gone: 4 }
+
+export function worstFirst (a: Finding, b: Finding): number {
+  return RANKS[a.level] - RANKS[b.level]
+}

@@ -1,0 +1,112 @@
+// Asks one member for its figures, and keeps what is needed of its last answers.
+
+import { UnsupportedProtocolError } from '@libp2p/interface'
+import { median, sumBy } from './aggregate.js'
+import { HIGH_DELAY } from './health.js'
+import { ratesOf } from './history.js'
+import type { Figures, MemberInternals } from '../../internals.js'
+import type { MemberMeasurements } from './health.js'
+import type { History } from './history.js'
+import type { KeySummary, MemberSummary } from './snapshot.js'
+import type { ReceivedNews } from './timeline.js'
+
+/** Milliseconds after which a member is asked again what takes its memory. */
+const NEWS_INTERVAL = 10_000
+/** How many answers are used to judge a member's speed and its stalls: those of half a minute. */
+const MAX_ANSWERS = 30
+/**
+ * How many of the latest answers are used to count the members that a member sees: for a moment it may not know of a
+ * member that has just come back.
+ */
+const SEES_ANSWERS = 10
+
+export class MemberPoller {
+  figures: Figures | undefined
+  before: Figures | undefined
+  /** The keys that `figures.held` describes, in its order. A late member was asked for other keys than the rest. */
+  keys: readonly KeySummary[] = []
+  news: ReceivedNews | undefined
+  /** A performance.now(). */
+  answeredAt = performance.now()
+  /** The member runs version 0.1, whose figures cannot be read. */
+  isOld = false
+  readonly #id: string
+  readonly #internals: MemberInternals
+  #isAsking = false
+  /** The member's `process.news` counter when `news` was read, and when that was. */
+  #newsRead = { counter: 0, at: 0 }
+  /** For each of the last answers: the round trip, the CPU time since the answer before, and the process's figures. */
+  readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []
+
+  constructor (id: string, internals: MemberInternals) {
+    this.#id = id
+    this.#internals = internals
+  }
+
+  /** Never rejects. @param history - gets the member's past with its first answer */
+  async poll (keys: readonly KeySummary[], history: History): Promise<void> {
+    if (this.#isAsking || this.isOld) return
+    this.#isAsking = true
+    const askedAt = performance.now()
+    const before = this.figures
+    const news = before !== undefined &&
+      (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
+    try {
+      const figures = await this.#internals.figuresOf(this.#id, { past: before === undefined, keys, news })
+      const { process } = figures
+      if (before === undefined) history.addPast(this.#id, figures, Date.now())
+      if (figures.news !== undefined) {
+        this.news = { news: figures.news, at: Date.now() }
+        this.#newsRead = { counter: process.news, at: askedAt }
+      }
+      this.before = before
+      this.figures = figures
+      this.keys = keys
+      this.answeredAt = performance.now()
+      this.#answers.push({ ...process, took: this.answeredAt - askedAt, cpu: process.cpu - (before?.process.cpu ?? 0) })
+      if (this.#answers.length > MAX_ANSWERS) this.#answers.shift()
+    } catch (err) {
+      // other errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
+      this.isOld = err instanceof UnsupportedProtocolError
+    }
+    this.#isAsking = false
+  }
+
+  /** The longest delay of the member's event loop in the last half minute. */
+  get maxDelay (): number {
+    return Math.max(...this.#answers.map(({ delay }) => delay))
+  }
+
+  get #took (): number {
+    return median(this.#answers.map(({ took }) => took))
+  }
+
+  /** The input of the health rules. */
+  measurements (isSelf: boolean): MemberMeasurements | undefined {
+    if (this.figures === undefined) return undefined
+    const { version, process, groups } = this.figures
+    const delayed = this.#answers.filter(({ delay }) => delay > HIGH_DELAY)
+    return {
+      version,
+      uptime: process.uptime,
+      took: isSelf ? undefined : this.#took,
+      delay: this.maxDelay,
+      delayedSeconds: delayed.length,
+      isComputing: delayed.filter(({ delay, cpu }) => cpu > delay / 2).length > delayed.length / 2,
+      sees: Math.max(...this.#answers.slice(-SEES_ANSWERS).map(({ members }) => members)),
+      gets: sumBy(groups, group => group.recentGets),
+      errors: sumBy(groups, group => group.recentFailed)
+    }
+  }
+
+  /** The figures that the page shows. */
+  summary (): MemberSummary['figures'] {
+    const { figures, before } = this
+    if (figures === undefined) return undefined
+    const { version, runtime, process: { uptime, cached, maxBytes, rss, delay } } = figures
+    const { gets, hits, loads } = ratesOf([{ figures, before }])
+    const elapsed = uptime - (before?.process.uptime ?? uptime)
+    const cpu = elapsed > 0 ? (this.#answers.at(-1)?.cpu ?? 0) / elapsed : 0
+    return { version, runtime, uptime, gets, hits, loads, cached, maxBytes, rss, cpu, delay, took: this.#took }
+  }
+}

@@ -1,0 +1,100 @@
+// The JSON that the HTTP server sends about its member and its cluster. Scripts read it, so its field names are public.
+
+import type { GroupStats, Member } from '../../../api/types/group.js'
+import type { HotKeys, Rates } from '../../internals.js'
+import type { GroupSummary } from './group-summary.js'
+import type { Finding } from './health.js'
+import type { HistoryColumns } from './history.js'
+import type { KeyUsage } from './key-usage.js'
+import type { Mark } from './timeline.js'
+import type { Verdict } from './verdict.js'
+
+/** `GET /v1/members`. */
+export interface MemberView extends Omit<Member, 'peerId' | 'multiaddrs'> {
+  peerId: string
+  multiaddrs: string[]
+  /** The member's share of the keys, from 0 to 1, estimated from a sample of 4,096 keys. */
+  share: number
+  /** Milliseconds since this server first saw the member, or since the member left or died. */
+  since: number
+}
+
+/** `GET /v1/status`. */
+export interface Status {
+  /** Distinguishes this server from others. */
+  service: 'groupcache'
+  cluster: string
+  name: string
+  displayName: string
+  peerId: string
+  /** Milliseconds since the server started. */
+  uptime: number
+  members: number
+  connections: number
+  served: string[]
+  groups: Record<string, GroupStats>
+  memory: { rss: number, heapUsed: number, cached: number }
+}
+
+/** Counts, summed over this member's groups. */
+export type MemberCounts = Record<'gets' | 'hits' | 'peerGets' | 'serverGets' | 'loads' | 'errors', number>
+
+/** The event `snapshot` of `GET /v1/events`: what this member alone sees. */
+export interface LocalSnapshot extends Omit<Status, 'members'> {
+  members: MemberView[]
+  /** The counts of the last second. */
+  rates: MemberCounts
+  hottest: ReturnType<HotKeys['top']>
+  /** `ago` is in milliseconds. */
+  events: Array<{ kind: Mark['kind'], name: string, ago: number }>
+}
+
+/** A member, with what it reports of itself. */
+export interface MemberSummary extends MemberView {
+  findings: Finding[]
+  /** The sort order in lists: members that stand out are first, and those that are gone for good last. */
+  place: number
+  /** The member died, and is expected back. */
+  isMissing: boolean
+  /** The URL of the member's own live page; null = no reachable page is known. */
+  page: string | null
+  /**
+   * Undefined = the member has reported none. Rates are per second, sizes are bytes, times are milliseconds. `cpu` is 1
+   * for one core, and `took` is the median time that the member took to answer.
+   */
+  figures: undefined | Record<'version' | 'runtime', string> &
+    Record<'uptime' | 'gets' | 'hits' | 'loads' | 'cached' | 'maxBytes' | 'rss' | 'cpu' | 'delay' | 'took', number>
+}
+
+/** One of the hottest keys of the cluster. */
+export interface KeySummary {
+  group: string
+  key: string
+  /** Gets per second. */
+  rate: number
+  /** Null = unknown. */
+  owner: string | null
+  bytes: number | null
+  copies: number | null
+}
+
+/** The event `look` of `GET /v1/cluster`. */
+export interface ClusterSnapshot extends LocalSnapshot {
+  members: MemberSummary[]
+  whole: {
+    at: number
+    verdict: Verdict
+    rates: Rates
+    groups: GroupSummary[]
+    hottest: KeySummary[]
+    /** The latest first. */
+    marks: Mark[]
+    holdings: KeyUsage
+  }
+}
+
+/** `GET /v1/day`: a sample for each minute of the last 24 hours, the oldest first, and events, the latest first. */
+export interface DaySummary {
+  history: HistoryColumns
+  marks: Mark[]
+}

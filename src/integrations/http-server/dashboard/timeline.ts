@@ -1,0 +1,109 @@
+// Merges the events that each member saw into one timeline of the cluster. So all pages show the same, even the page of
+// a member that has just started.
+
+import { VARIANTS_TAG } from '../origin/origin-group.js'
+import type { Member } from '../../../api/types/group.js'
+import type { MemberInternals, News } from '../../internals.js'
+
+/** An event in the cluster, as the charts mark it. */
+export interface Mark {
+  /** A Date.now() of the member that serves the page. */
+  at: number
+  kind: 'join' | 'leave' | 'fail' | 'dismiss' | 'deploy' | 'tag' | 'group'
+  /** The name of the member, the tag or the group. */
+  name: string
+  /** The tag's group. */
+  group?: string
+  /** When a deploy began, and how many members it replaced. */
+  since?: number
+  count?: number
+  /** How many extra loads a deploy caused. */
+  loads?: number | undefined
+}
+
+/** A member's news, and the Date.now() at which it arrived. */
+export interface ReceivedNews { news: News, at: number }
+
+export interface Timeline {
+  /** The latest first. */
+  marks: Mark[]
+  /** Members that died and are expected back, with the time of their death. */
+  missing: Array<{ name: string, id: string, at: number }>
+  /** The ids of dead members that are no longer expected. */
+  dismissed: Set<string>
+}
+
+/** Members notice the same event within this many milliseconds of each other. */
+const SAME_EVENT = 15_000
+/** The longest gap between two joins or leaves of the same deploy, in milliseconds. */
+const MAX_DEPLOY_GAP = 180_000
+/** At least this many members have to leave, and as many join, to count as a deploy. */
+const MIN_DEPLOY_SIZE = 2
+/** More joins than this, or more leaves, are merged into one mark. */
+const MAX_SINGLE_MARKS = 3
+export const MAX_MARKS = 40
+
+export function timelineOf (reports: readonly ReceivedNews[], present: readonly Member[]): Timeline {
+  const events = reports
+    .flatMap(({ news, at }) => news.events.map(event => ({ ...event, at: at - event.ago })))
+    .sort(byTime)
+  // a member that missed another's graceful departure reports it as dead
+  const hasLeft = (id: string, at: number): boolean =>
+    events.findLast(event => event.id === id && event.kind !== 'fail' && event.at <= at + SAME_EVENT)?.kind === 'leave'
+  const lastSeen = new Map<string, number>()
+  const distinct = events.filter(({ kind, id, at }) => {
+    if (kind === 'fail' && hasLeft(id, at)) return false
+    const before = lastSeen.get(kind + id) ?? -Infinity
+    lastSeen.set(kind + id, at)
+    return at - before > SAME_EVENT
+  })
+  const dismissed = new Set(distinct.flatMap(({ kind, id }) => kind === 'dismiss' ? id : []))
+  const isBack = (name: string, id: string): boolean =>
+    present.some(member => member.name === name || member.peerId.toString() === id)
+  const missing = reports
+    .flatMap(({ news, at }) => news.missing.map(({ name, id, ago }) => ({ name, id, at: at - ago })))
+    .filter(({ name, id, at }) => !isBack(name, id) && !dismissed.has(id) && !hasLeft(id, at))
+    .filter(({ id }, i, all) => all.findIndex(other => other.id === id) === i)
+    .sort(byTime)
+  return { marks: withDeploys(distinct.map(({ at, kind, name }) => ({ at, kind, name }))), missing, dismissed }
+}
+
+/** Adds the removals of tags and of whole groups. @returns the marks of the last `span` milliseconds, latest first */
+export function withRemovals (marks: readonly Mark[], internals: MemberInternals, span: number): Mark[] {
+  const now = Date.now()
+  const removals = internals.wideRemovals(Infinity).flatMap(({ ago, removal }): Mark | Mark[] => {
+    const { group } = removal
+    if (removal.kind !== 'tag') return { at: now - ago, kind: 'group', name: group }
+    return removal.tag.startsWith(VARIANTS_TAG) ? [] : { at: now - ago, kind: 'tag', name: removal.tag, group }
+  })
+  return [...marks, ...removals.slice(0, MAX_MARKS)].filter(({ at }) => now - at < span).sort((a, b) => b.at - a.at)
+}
+
+/** Merges each series of joins and leaves. */
+function withDeploys (marks: readonly Mark[]): Mark[] {
+  const isChange = ({ kind }: Mark): boolean => kind === 'leave' || kind === 'join'
+  const series: Mark[][] = []
+  let last = -Infinity
+  for (const mark of marks.filter(isChange)) {
+    if (mark.at - last > MAX_DEPLOY_GAP) series.push([])
+    series.at(-1)?.push(mark)
+    last = mark.at
+  }
+  return [...marks.filter(mark => !isChange(mark)), ...series.flatMap(mergeSeries)].sort(byTime).reverse()
+}
+
+/** Members that leave and join one after the other are a deploy. Many joins, or many leaves, are one mark as well. */
+function mergeSeries (series: Mark[]): Mark[] {
+  const byKind = ['leave', 'join'].map(kind => series.filter(mark => mark.kind === kind))
+  const count = Math.min(...byKind.map(({ length }) => length))
+  const times = series.map(({ at }) => at)
+  if (count >= MIN_DEPLOY_SIZE) {
+    return [{ at: Math.max(...times), kind: 'deploy', name: '', since: Math.min(...times), count }]
+  }
+  return byKind.flatMap(marks =>
+    marks.length <= MAX_SINGLE_MARKS ? marks : { ...marks.at(-1) as Mark, name: `${marks.length} members` })
+}
+
+function byTime (a: { at: number }, b: { at: number }): number {
+  return a.at - b.at
+}

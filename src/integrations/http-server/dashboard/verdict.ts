@@ -1,0 +1,100 @@
+// Sums up the findings of all members and groups: whether the cluster is healthy, and if not, why.
+
+import { isPresent } from '../../internals.js'
+import { count, percent, plural } from '../page/format.js'
+import { HELP, warning, worstFirst } from './health.js'
+import type { Member } from '../../../api/types/group.js'
+import type { Finding, Help } from './health.js'
+
+export interface ClusterFacts {
+  /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
+  isStopped?: boolean
+  members: Array<Pick<Member, 'name' | 'state'> & { findings: Finding[] }>
+  groups: Array<{ findings: Finding[] }>
+  /** The names of members that died and are expected back. */
+  missing: string[]
+  /** The gets of the last half minute, at members that have warmed up. */
+  gets: number
+  /** How many of those gets took longer than a second. */
+  slow: number
+  /** Rates per second. */
+  rates: { gets: number, loads: number }
+}
+
+export interface Verdict {
+  level: keyof typeof TITLES
+  title: string
+  /** The problems that need attention, the worst first. */
+  reasons: string[]
+  /** The advice for each reason; null = there is none. */
+  help: Array<Help | null>
+  /** What the cache is doing, in a sentence or two. */
+  story: string
+}
+
+/** By level. Scripts read the levels in the JSON of `groupcache check`. */
+export const TITLES = {
+  well: 'The cache is healthy',
+  warn: 'The cache works, but has a problem',
+  bad: 'The cache needs attention'
+}
+
+/** The verdict names at most this many reasons. The list of members shows the rest. */
+const MAX_REASONS = 3
+/** Gets that take over a second are a finding from this share of all gets, and from this count. */
+const SLOW_GETS = { share: 0.01, count: 10 }
+/** A rate per second below this counts as zero. */
+const IDLE = 0.05
+
+/** @param previous - the last verdict: slow gets stay a reason until they are clearly over */
+export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
+  const { isStopped, groups, missing, gets, slow, rates } = facts
+  const present = facts.members.filter(isPresent)
+  const size = missing.length === 0
+    ? plural(present.length, 'member')
+    : `${present.length} of ${present.length + missing.length} members`
+  const found = groups.flatMap(({ findings }) => findings)
+  if (isStopped === true) {
+    found.unshift({ level: 'bad', text: 'this member is stopped, but its HTTP server is still open' })
+  }
+  if (missing.length > 0) {
+    const verb = missing.length === 1 ? 'is' : 'are'
+    found.push(warning(`${listed(missing)} died and ${verb} not back: ${size} are up`, HELP.missing))
+  }
+  const ofMembers = present.flatMap(({ name, findings: [worst] }) =>
+    worst === undefined || worst.level === 'note' ? [] : { ...worst, name })
+  for (const finding of ofMembers) {
+    const [first, ...others] = ofMembers.filter(({ advice }) => advice === finding.advice)
+    const too = others.length === 0 ? '' : ` (${plural(others.length, 'other')} too)`
+    if (finding === first) found.push({ ...finding, text: `${finding.name} ${finding.text}${too}` })
+  }
+  // a failing loader or too little memory already explains slow gets
+  const isExplained = found.some(({ manual }) => manual === HELP.outage.manual || manual === HELP.memory.manual)
+  const wasSlow = previous?.help.some(help => help?.manual === HELP.gets.manual) === true
+  if (!isExplained && slow >= SLOW_GETS.count && slow >= SLOW_GETS.share * gets * (wasSlow ? 0.5 : 1)) {
+    found.push(warning(`${percent(Math.min(1, slow / gets))} of the gets take longer than a second`, HELP.gets))
+  }
+  const shown = found.sort(worstFirst).slice(0, MAX_REASONS)
+  const level = (shown[0]?.level ?? 'well') as Verdict['level']
+  const reasons = shown.map(({ text }) => text)
+  if (found.length > MAX_REASONS) reasons.push(`and ${found.length - MAX_REASONS} more`)
+  return {
+    level,
+    title: TITLES[level],
+    reasons,
+    help: shown.map(({ advice, manual = '' }) => advice === undefined ? null : { advice, manual }),
+    story: `${size}. ${activityOf(rates)}`
+  }
+}
+
+function activityOf ({ gets, loads }: ClusterFacts['rates']): string {
+  if (gets < IDLE) return 'There are no gets at the moment.'
+  return `${count(gets)} gets per second, and ${loads < IDLE ? 'no loads' : plural(loads, 'load')} from the database.`
+}
+
+/** Joins names as `m1, m2 and m3`. With more than four, gives the first three and counts the others. */
+function listed (names: string[]): string {
+  return new Intl.ListFormat('en-GB').format(
+    names.length > 4 ? [...names.slice(0, 3), `${names.length - 3} others`] : names
+  )
+}

@@ -1,0 +1,193 @@
+// Routes `/v1/{group}/{key}` and `/v1/{group}:{operation}`, and answers the operations that inspect or invalidate keys.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { isUtf8 } from 'node:buffer'
+import { SIDE_DOOR_GROUPS } from '../../util/constants.js'
+import { bufferOf } from './envelope.js'
+import { getMany } from './get-many.js'
+import { valueOf } from './headers.js'
+import { HttpError } from './http-error.js'
+import { applicationGroup } from './served-group.js'
+import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
+import type { Located, Member } from '../../api/types/group.js'
+import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.js'
+import type { ServedGroup } from './served-group.js'
+
+/** Keys that one request may name. */
+const MAX_KEYS = 4_096
+/** A search returns at most this many keys. */
+const MAX_FOUND = 100
+/** How many characters of a value are shown, and how many milliseconds its owner has to send it. */
+const MAX_PREVIEW = 2_000
+const PREVIEW_TIMEOUT = 2_000
+
+/** No response means 204. */
+type OperationHandler = (request: GroupRequest) => Promise<Response | void>
+
+const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
+  // for keys that no path can hold
+  'GET key': keyInQuery(getValue),
+  'PUT key': keyInQuery(putValue),
+  'DELETE key': keyInQuery(deleteValue),
+  'GET owner': keyInQuery(async request =>
+    request.c.json(locationOf(request, await request.served.group.locate(request.key)))
+  ),
+  'GET look': keyInQuery(inspectKey),
+  'GET keys': findKeys,
+  'POST getMany': async request => getMany(request, await keysInBody(request.c)),
+  'POST expire': async ({ c, served }) => {
+    const key = await bodyField(c, 'key')
+    await served.group.expire(key)
+    await served.origin?.expireVariants(key)
+  },
+  'POST expireByTag': async ({ c, served }) => served.group.expireByTag(await bodyField(c, 'tag')),
+  'POST removeMany': async ({ c, served }) => served.group.removeMany(await keysInBody(c)),
+  'POST removeByTag': async ({ c, served }) => served.group.removeByTag(await bodyField(c, 'tag')),
+  'POST clear': ({ served }) => served.group.clear()
+}
+
+/** @param target - `{group}:{operation}`; the group's own name may contain colons @throws HttpError */
+export async function handleOperation (server: ServerState, c: RequestContext, target: string): Promise<Response> {
+  const colon = target.lastIndexOf(':')
+  const name = target.slice(colon + 1)
+  const method = methodOf(c)
+  const handler = OPERATIONS[`${method} ${name}`]
+  if (handler === undefined || colon === -1) {
+    const known = Object.keys(OPERATIONS).map(operation => operation.replace(' ', ' /v1/{group}:'))
+    throw new HttpError(404, 'NoSuchOperation', `expected one of ${known.join(', ')}`)
+  }
+  const usesValues = method !== 'DELETE' && ['key', 'getMany'].includes(name)
+  const served = await findGroup(server, target.slice(0, colon), usesValues)
+  return await handler({ server, c, served }) ?? c.body(null, 204)
+}
+
+/**
+ * Group and key are percent-encoded once. The key's slashes, and the query of an origin's path, need no encoding.
+ * @throws HttpError
+ */
+export async function handleKey (server: ServerState, c: RequestContext): Promise<Response> {
+  const { group = '', key = '' } = c.req.param()
+  const method = methodOf(c)
+  const served = await findGroup(server, group, method !== 'DELETE')
+  const [query = ''] = /\?.*$/.exec(c.req.url) ?? []
+  if (query !== '' && served.origin?.urls.hasPaths !== true) {
+    throw new HttpError(400, 'BadPath', 'expected no query: encode a ? that belongs to the key as %3F')
+  }
+  const handler = KEY_HANDLERS[method] ?? forwardToOrigin
+  return await handler({ server, c, served, key: key + query }) ?? c.body(null, 204)
+}
+
+type KeyHandler = (request: KeyRequest) => ReturnType<OperationHandler>
+
+const KEY_HANDLERS: Readonly<Record<string, KeyHandler>> = { GET: getValue, PUT: putValue, DELETE: deleteValue }
+
+function methodOf ({ req }: RequestContext): string {
+  return req.method === 'HEAD' ? 'GET' : req.method
+}
+
+/**
+ * @param usesValues - the request reads or writes values. For other requests, a store accepts any group of the cluster
+ * @throws HttpError
+ */
+async function findGroup (server: ServerState, name: string, usesValues: boolean): Promise<ServedGroup> {
+  const { cache, internals } = server
+  const served = server.served.get(name)
+  if (served !== undefined) return served
+  if (usesValues || !internals.isStore || SIDE_DOOR_GROUPS.includes(name)) {
+    const known = Array.from(server.served.keys(), each => JSON.stringify(each)).join(', ')
+    throw new HttpError(404, 'NoSuchGroup', `this server serves ${known}; the request names another group`)
+  }
+  // a store creates any group that it is asked for, so a mistyped name must not get that far
+  if (!Object.hasOwn(cache.stats().groups, name)) {
+    await Promise.any(
+      cache.members.map(async ({ peerId }) => {
+        const { groups } = await internals.figuresOf(String(peerId), { past: false, keys: [] })
+        if (!groups.some(group => group.name === name)) throw new Error('not at this member')
+      })
+    ).catch(() => {
+      throw new HttpError(404, 'NoSuchGroup', 'no member of the cluster reports a group of this name')
+    })
+  }
+  return applicationGroup(cache.group(name))
+}
+
+function keyInQuery (handler: KeyHandler): OperationHandler {
+  return request => {
+    const key = request.c.req.query('key')
+    if (key === undefined) throw new InvalidParametersError('query: expected key=…')
+    return handler({ ...request, key })
+  }
+}
+
+/** Reads a field of the JSON body. The group checks its type. @throws InvalidParametersError */
+async function bodyField<T = string> (c: RequestContext, name: string): Promise<T> {
+  const body: unknown = await c.req.json().catch(() => undefined)
+  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
+    throw new InvalidParametersError('body: expected a JSON object')
+  }
+  return Reflect.get(body, name) as T
+}
+
+async function keysInBody (c: RequestContext): Promise<string[]> {
+  const keys = await bodyField<string[]>(c, 'keys')
+  if (!Array.isArray(keys) || keys.length > MAX_KEYS) {
+    throw new InvalidParametersError(`body: expected { "keys": […] } with at most ${MAX_KEYS} strings`)
+  }
+  return keys
+}
+
+/** The JSON of a key's owner, its successor, and the members that have the key in memory. */
+function locationOf ({ served, key }: KeyRequest, { owner, successor, cachedAt, secondAt, unknown }: Located): object {
+  return {
+    group: served.group.name,
+    key,
+    owner: memberJson(owner),
+    successor: successor === undefined ? null : memberJson(successor),
+    cachedAt: [...cachedAt, ...secondAt.map(member => ({ member, where: 'second' }))]
+      .map(({ member, where }) => ({ ...memberJson(member), where })),
+    unknown: unknown.map(memberJson)
+  }
+}
+
+function memberJson ({ name, displayName, peerId, self, state }: Member): object {
+  return { name, displayName, peerId: peerId.toString(), self, state }
+}
+
+/** Responds with the keys in memory that begin with a prefix. */
+async function findKeys ({ c, served }: GroupRequest): Promise<Response> {
+  const keys: string[] = []
+  for await (const key of served.group.keys({ prefix: c.req.query('prefix') ?? '' })) {
+    if (keys.push(key) > MAX_FOUND) break
+  }
+  return c.json({ keys: keys.slice(0, MAX_FOUND).sort(), hasMore: keys.length > MAX_FOUND })
+}
+
+/** Responds with all that is known of a key, without loading it. */
+async function inspectKey (request: KeyRequest): Promise<Response> {
+  const { server, c, served: { group }, key } = request
+  const located = await group.locate(key)
+  const { cachedAt, secondAt } = located
+  const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? secondAt[0]
+  const question = { past: false, keys: [{ group: group.name, key }] }
+  // a member of version 0.1 reports no figures, nor does a member that has just left
+  const figures = holder && await server.internals.figuresOf(String(holder.peerId), question).catch(() => undefined)
+  const held = figures?.held[0] ?? null
+  return c.json({
+    ...locationOf(request, located),
+    // JSON turns a ttl of Infinity into null
+    held,
+    // shows only a fresh value: a get of a stale value would reload it. The value may have gone meanwhile, or may not
+    // be an envelope
+    value: server.showValues && held?.where === 'main' ? await previewOf(request).catch(() => null) : undefined
+  })
+}
+
+async function previewOf ({ served, key }: KeyRequest): Promise<object> {
+  const { headers, body } = served.responseOf(await served.group.get(key, { timeout: PREVIEW_TIMEOUT }))
+  const text = isUtf8(body) ? bufferOf(body).toString() : null
+  return {
+    contentType: valueOf(headers, 'content-type') ?? null,
+    text: text?.slice(0, MAX_PREVIEW).toWellFormed() ?? null,
+    isWhole: text === null || text.length <= MAX_PREVIEW
+  }
+}

@@ -1,0 +1,62 @@
+// Bodies that are still arriving: streams them to a client, reads them whole, or ends them.
+
+/** A body that is still arriving. */
+export interface BodyStream {
+  next (): Promise<IteratorResult<Uint8Array, unknown>>
+  /** Ends the source: nobody reads the rest. */
+  return? (): unknown
+}
+
+/**
+ * Wraps a source as the body of a response.
+ * @param onBreak - called when the source breaks off, so that the client does not take a part for the whole
+ */
+export function streamOf (source: BodyStream, onBreak: () => void): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>({
+    // an empty first chunk makes Node write the headers as bytes; it would encode headers sent before any chunk as
+    // UTF-8
+    start (controller) { controller.enqueue(new Uint8Array(0)) },
+    async pull (controller) {
+      try {
+        const { done, value } = await source.next()
+        if (done === true) controller.close()
+        else controller.enqueue(value)
+      } catch {
+        onBreak()
+        controller.close()
+      }
+    },
+    async cancel () { await source.return?.() }
+  }, { highWaterMark: 0 })
+}
+
+/** Reads a whole body. @returns undefined if a stream exceeds `limit`; the stream is ended then */
+export async function readWhole (
+  source: BodyStream | Uint8Array,
+  limit: { bytes: number, ms: number }
+): Promise<Uint8Array | undefined> {
+  if (source instanceof Uint8Array) return source
+  const parts: Uint8Array[] = []
+  let length = 0
+  const timeout = setTimeout(() => { length = Infinity; void source.return?.() }, limit.ms)
+  try {
+    for (let next = await source.next(); next.done !== true; next = await source.next()) {
+      parts.push(next.value)
+      length += next.value.byteLength
+      if (length > limit.bytes) break
+    }
+  } catch (err) {
+    // ended by the timeout
+    if (length !== Infinity) throw err
+  } finally {
+    clearTimeout(timeout)
+  }
+  if (length <= limit.bytes) return Buffer.concat(parts, length)
+  void source.return?.()
+  return undefined
+}
+
+/** Ends a body that nobody reads. */
+export function endBody (body: BodyStream | Uint8Array): void {
+  if (!(body instanceof Uint8Array)) void body.return?.()
+}

@@ -1,0 +1,45 @@
+// Formats numbers for the live page, the command line and the health findings. Runs in browsers and in Node.js.
+
+/** @typedef {(value: number | null | undefined) => string} Format */
+
+export const NONE = '–'
+
+/** Shows a dash for an unknown value. @param {(value: number) => string} format @returns {Format} */
+const orNone = format => value => typeof value === 'number' && !Number.isNaN(value) ? format(value) : NONE
+
+/** A count or a rate, with one decimal below 10. */
+export const count = orNone(number => number.toLocaleString('en', { maximumFractionDigits: number < 10 ? 1 : 0 }))
+
+/** As {@link count}, but large numbers are short, as in `12.3K`. */
+export const compact = orNone(number =>
+  number < 1e4 ? count(number) : number.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 3 }))
+
+/** Takes a share from 0 to 1. */
+export const percent = orNone(share => `${Number((share * 100).toFixed(1))} %`)
+
+/** Takes bytes. */
+export const size = orNone(bytes => {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return `${count(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`
+})
+
+/** Takes milliseconds. */
+export const duration = orNone(ms => {
+  if (ms < 1) return ms < 0.01 ? '< 0.01 ms' : `${ms.toFixed(2)} ms`
+  if (ms < 1_000) return `${count(ms)} ms`
+  if (ms < 60_000) return `${count(ms / 1_000)} s`
+  if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min`
+  return ms < 86_400_000 ? `${Math.floor(ms / 3_600_000)} h` : `${Math.floor(ms / 86_400_000)} d`
+})
+
+/** How long a get waits. Hits in the process's own memory are not timed, and count as 0. */
+export const latency = orNone(ms => ms === 0 ? 'no wait' : duration(ms))
+
+/** Takes a Date.now(). */
+export const clock = orNone(at => new Date(at).toLocaleTimeString('en-GB'))
+
+/** @param {number} number @param {string} noun */
+export const plural = (number, noun) => `${count(number)} ${noun}${count(number) === '1' ? '' : 's'}`
+
+/** The share of the gets that needed no load. @param {{ gets: number | null, loads: number | null }} rates */
+export const hitRate = ({ gets, loads }) => gets ? Math.max(0, 1 - Number(loads) / gets) : null

@@ -1,0 +1,190 @@
+// The tables of members, groups and keys, and the dialog with a member's details.
+
+import { sparkline } from './charts.js'
+import { NONE, clock, compact, duration, hitRate, percent, size } from './format.js'
+import { dismissButton, keyButton } from './lookup.js'
+import { button, byId, definitions, element, oneLine, render, span } from './parts.js'
+import { latest } from './session.js'
+import { Table, compareNames } from './table.js'
+
+/** @typedef {import('../dashboard/snapshot.js').ClusterSnapshot} Snapshot */
+/** @typedef {Snapshot['members'][number]} Member */
+/** @typedef {Snapshot['whole']['groups'][number]} Group */
+/** @typedef {Snapshot['whole']['holdings']} Usage */
+/** @template T @typedef {import('./table.js').Column<T>} Column */
+
+/** A rate per second below this counts as zero. */
+const IDLE = 0.05
+
+/**
+ * @template T
+ * @param {string} name
+ * @param {(item: T) => number | null | undefined} value
+ * @param {import('./format.js').Format} format
+ * @param {string} className `minor` hides the column on a phone, `spare` also on a tablet
+ * @returns {Column<T>}
+ */
+const numeric = (name, value, format, className = '') =>
+  ({ name, class: `number ${className}`, value, cell: item => format(value(item)) })
+
+/** A bar below a number. @param {number} share */
+function bar (share) {
+  const filled = span('')
+  filled.style.width = `${Math.round(Math.min(1, share) * 100)}%`
+  return element('span', { class: 'bar', 'aria-hidden': 'true' }, filled)
+}
+
+/** @param {Member | Group} item */
+const findingsOf = ({ findings }) => findings.map(({ level, text }) => span(`finding ${level}`, text))
+
+// ---- members ----
+
+/** @param {Member} member */
+const isGone = ({ state }) => state === 'dead' || state === 'left'
+
+/** @type {Table<Member>} */
+const members = new Table('members', [
+  {
+    name: 'member',
+    class: 'member',
+    value: ({ name }) => name,
+    cell: member => [
+      element('span', { class: `dot ${member.findings[0]?.level ?? 'well'}`, role: 'img', 'aria-label': member.state }),
+      button(member.name, () => { showMember(member) }, { class: 'plain name' }),
+      member.self && span('quiet', ' serves this page'),
+      findingsOf(member),
+      member.isMissing && dismissButton(member.name, member.peerId)
+    ]
+  },
+  {
+    name: 'gets/s',
+    class: 'number',
+    value: ({ figures }) => figures?.gets,
+    cell (member) {
+      const curve = latest.curves[member.peerId]
+      return [!isGone(member) && curve && sparkline(curve), compact(member.figures?.gets)]
+    }
+  },
+  {
+    name: 'keys',
+    class: 'number',
+    value: ({ share }) => share,
+    cell: member => isGone(member) ? NONE : [percent(member.share), bar(member.share)]
+  },
+  numeric('cached', ({ figures }) => figures?.cached, size),
+  numeric('RSS', ({ figures }) => figures?.rss, size, 'minor'),
+  numeric('CPU', ({ figures }) => figures?.cpu, percent),
+  numeric('loop delay', ({ figures }) => figures?.delay, duration),
+  numeric('uptime', member => isGone(member) ? null : member.figures?.uptime ?? member.since, duration),
+  { name: 'version', class: 'minor', value: ({ figures }) => figures?.version }
+], member => ({ id: member.peerId, class: isGone(member) ? 'gone' : '' }))
+
+/** @param {Member} rendered the member as it was when its button was rendered */
+function showMember (rendered) {
+  const member = latest.snapshot?.members.find(({ peerId }) => peerId === rendered.peerId) ?? rendered
+  const { name, peerId, multiaddrs, weight, figures, self } = member
+  render('member-title', name)
+  render('member-details', definitions([
+    ['addresses', multiaddrs.join('\n') || NONE],
+    ['peer id', peerId],
+    ['live page', self ? 'this one' : pageLink(member) ?? 'none that is reachable from here'],
+    ['weight', weight === 0 ? '0: client-only, owns no keys' : String(weight)],
+    ['version', figures && `groupcache ${figures.version}, ${figures.runtime}`],
+    ['memory', figures && `${size(figures.cached)} cached; the limit for all groups is ${size(figures.maxBytes)}`],
+    ['round trip', figures && duration(figures.took)]
+  ]))
+  byId('member').showModal()
+}
+
+/** Links to a member's own page, if this browser can reach it. @param {Member} member @param {string} [text] */
+export function pageLink ({ page }, text) {
+  const isLoopback = (/** @type {string} */ host) => /^(localhost|127\.|\[::1\])/.test(host)
+  if (page === null || (isLoopback(new URL(page).hostname) && !isLoopback(window.location.hostname))) return undefined
+  return element('a', { href: page }, text ?? page)
+}
+
+// ---- groups ----
+
+/** @type {Table<Group>} */
+const groups = new Table('groups', [
+  {
+    name: 'group',
+    class: 'member',
+    value: ({ name }) => name,
+    cell (group) {
+      const { name, failure, failedAgo, findings } = group
+      const failed = `a load failed ${failedAgo === 0 ? 'recently' : `${duration(failedAgo)} ago`}: ${failure}`
+      const isNew = failure !== '' && !findings.some(({ text }) => text.endsWith(failure))
+      const line = element('span', { class: 'more line1', title: failed }, failed)
+      return [span('name', name), findingsOf(group), isNew && line]
+    }
+  },
+  numeric('gets/s', ({ gets }) => gets, compact),
+  numeric('hit rate', hitRate, percent),
+  numeric('loads/s', ({ loads }) => loads, compact),
+  numeric('load time', ({ loadTime }) => loadTime, duration, 'minor'),
+  numeric('errors/s', ({ loadErrors }) => loadErrors, compact),
+  numeric('values', ({ items }) => items, compact, 'minor'),
+  numeric('copies', ({ copies, seconds }) => copies + seconds, compact, 'spare'),
+  {
+    name: 'memory',
+    class: 'number wide',
+    value: ({ bytes }) => bytes,
+    cell: ({ bytes, maxBytes, evictions }) => [
+      size(bytes),
+      maxBytes > 0 && [` of ${size(maxBytes)}`, bar(bytes / maxBytes)],
+      evictions >= IDLE && span('more', `${compact(evictions)} evictions/s`)
+    ]
+  }
+], ({ name }) => ({ id: name }))
+
+// ---- keys ----
+
+/** @type {Column<{ group: string, key: string }>} */
+const KEY = { name: 'key', class: 'key', value: ({ key }) => key, cell: ({ group, key }) => keyButton(group, key) }
+/** @type {Column<{ group: string }>} */
+const GROUP = { name: 'group', class: 'owner', value: ({ group }) => group, cell: ({ group }) => oneLine(group) }
+
+/** @param {{ group: string, key: string }} item */
+const keyRow = ({ group, key }) => ({ id: `${group}\0${key}` })
+
+const hottest = new Table('hottest', /** @type {Array<Column<Snapshot['whole']['hottest'][number]>>} */ ([
+  KEY,
+  GROUP,
+  numeric('gets/s', ({ rate }) => rate, compact),
+  numeric('size', ({ bytes }) => bytes, size, 'minor'),
+  { name: 'owner', class: 'owner minor', value: ({ owner }) => owner, cell: ({ owner }) => oneLine(owner ?? NONE) },
+  numeric('copies', ({ copies }) => copies, compact, 'minor')
+]), keyRow)
+
+const slowest = new Table('slowest', /** @type {Array<Column<Usage['slow'][number]>>} */ ([
+  KEY, GROUP, numeric('time', ({ at }) => at, clock), numeric('duration', ({ ms }) => ms, duration)
+]), keyRow)
+
+const largest = new Table('largest', /** @type {Array<Column<Usage['largest'][number]>>} */ ([
+  KEY, GROUP, numeric('size', ({ bytes }) => bytes, size)
+]), keyRow)
+
+const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings'][number]>>} */ ([
+  {
+    name: 'prefix',
+    class: 'key',
+    value: ({ beginning }) => beginning,
+    cell: ({ beginning }) => beginning === '' ? span('quiet', '(all others)') : oneLine(`${beginning}…`)
+  },
+  GROUP,
+  numeric('values (estimate)', ({ items }) => items, compact),
+  numeric('memory', ({ bytes }) => bytes, size)
+]), ({ group, beginning }) => keyRow({ group, key: beginning }))
+
+/** @param {Snapshot} snapshot */
+export function showTables ({ members: all, whole }) {
+  // a shortened table still shows all rows with a warning
+  members.show(all.toSorted((a, b) => a.place - b.place || compareNames(a.name, b.name)),
+    all.filter(({ place }) => place < 2).length)
+  groups.show(whole.groups, whole.groups.filter(({ findings }) => findings.length > 0).length)
+  hottest.show(whole.hottest)
+  slowest.show(whole.holdings.slow)
+  largest.show(whole.holdings.largest)
+  prefixes.show(whole.holdings.beginnings)
+}
