@@ -5,11 +5,12 @@ import { PeerUnreachableError, show } from '../api/errors.js'
 import { defined } from '../api/validation.js'
 import { hostAndPort, memberAddresses, peerIdOf } from '../transport/addresses.js'
 import { Dialler } from '../rpc/dialler.js'
-import { TableExchange, newsTopicOf, NewsTopic } from '../rpc/member-news.js'
-import { Passage } from '../rpc/passage.js'
+import { TableExchange } from '../rpc/table-exchange.js'
+import { NewsTopic, newsTopicOf } from '../rpc/news-topic.js'
+import { PathProbe } from '../rpc/path-probe.js'
 import { requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from '../transfer/leave.js'
-import { GossipLinks } from '../transport/gossipsub.js'
+import { GossipLinks } from '../transport/gossip-links.js'
 import { MAX_MEMBERS, PROTOCOL_VERSION } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { warnOnce } from '../util/warnings.js'
@@ -75,7 +76,7 @@ export class Cluster {
   readonly #init: ClusterInit
   readonly #dialler: Dialler
   readonly #exchange: TableExchange
-  readonly #passage: Passage
+  readonly #pathProbe: PathProbe
   readonly #membership: Membership | ManualMembership
   /** The same object as #membership, and its channels, unless the membership is manual. */
   readonly #gossip: Membership | undefined
@@ -151,7 +152,7 @@ export class Cluster {
         dialler,
         registrar: components.registrar,
         log,
-        onSilent: peer => { void this.#passage.look(peer) },
+        onSilent: peer => { void this.#pathProbe.check(peer) },
         onApart: (id, via) => { this.#warnOfApart(id, via) }
       }
     })
@@ -163,7 +164,7 @@ export class Cluster {
       upgrader: components.upgrader,
       network
     })
-    this.#passage = new Passage({
+    this.#pathProbe = new PathProbe({
       protocol: `${prefix}/passage/1.2.0`,
       dialler,
       registrar: components.registrar,
@@ -274,7 +275,7 @@ export class Cluster {
   async start (): Promise<void> {
     const { components } = this.#init
     this.#isStarted = true
-    await Promise.all([this.core.network.start(), this.#exchange.start(), this.#passage.start()])
+    await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
     components.events.addEventListener('peer:disconnect', this.#onDisconnect)
     this.#doorkeeper.start()
     this.#topology = await components.registrar.register(this.#exchange.protocol, {
@@ -366,7 +367,7 @@ export class Cluster {
     components.events.removeEventListener('peer:disconnect', this.#onDisconnect)
     this.#doorkeeper.stop()
     if (this.#topology !== undefined) components.registrar.unregister(this.#topology)
-    await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#passage.stop()])
+    await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#pathProbe.stop()])
     // manual members stay: it was the user who named them
     if (this.#gossip !== undefined) this.view.clear()
   }

@@ -275,8 +275,8 @@ export function endUnnotifiedStreams (
   { view, network }: Pick<Ports, 'view' | 'network'>, notifiesHolders: boolean
 ): void {
   let holders: ReadonlyMap<string, number> | undefined
-  for (const peer of network.asked()) {
-    if (view.has(peer.id) || (notifiesHolders && (holders ??= network.holders()).has(peer.id))) continue
+  for (const peer of network.asked(id => view.has(id))) {
+    if (notifiesHolders && (holders ??= network.holders()).has(peer.id)) continue
     peer.endStreams(new ConnectionLostError('a peer that is no member was not notified of a removal'))
   }
 }

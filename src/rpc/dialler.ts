@@ -1,4 +1,4 @@
-// Connections to peers: the one place that dials.
+// Connections to peers: the only code that dials.
 
 import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
 import { ConnectionLostError, HandshakeRefusedError } from '../api/errors.js'
@@ -7,10 +7,8 @@ import { firstOf, untilAborted } from '../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'
 import { hangUp } from '../transport/yamux.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
-import { isIn, isLoopback, isPrivate } from '../transport/ip-ranges.js'
-import { BlockList } from 'node:net'
-import { networkInterfaces } from 'node:os'
 import { putLast } from '../util/limits.js'
+import { DialOrder } from './dial-order.js'
 import type { DialQueue } from './dial-queue.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
@@ -82,15 +80,8 @@ export class Dialler {
     const id = target.toString()
     const connection = this.#connectionTo(target)
     if (connection !== undefined) return connection
-    let underWay = this.#underWay.get(id)
-    if (underWay === undefined) {
-      this.#underWay.set(
-        id,
-        (underWay = this.#firstConnectionTo(target).finally(() => {
-          this.#underWay.delete(id)
-        }))
-      )
-    }
+    const underWay = this.#underWay.get(id) ?? this.#firstConnectionTo(target)
+    this.#underWay.set(id, underWay)
     return untilAborted(signal, underWay)
   }
 
@@ -190,6 +181,7 @@ export class Dialler {
       }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
+      this.#underWay.delete(peer.toString())
       events.removeEventListener('connection:open', onOpen)
     }
   }
@@ -232,7 +224,7 @@ export class Dialler {
 type Dial = (where: PeerId | Multiaddr, signal: AbortSignal) => Promise<Connection>
 
 /** Milliseconds that each of several addresses gets to answer in the first round; doubled in each further round. */
-const ADDRESS_PATIENCE = 1_000
+const ADDRESS_TIMEOUT = 1_000
 
 /**
  * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first
@@ -250,11 +242,11 @@ async function oneAfterTheOther (
 ): Promise<Connection> {
   const failures: unknown[] = []
   let left = addresses
-  for (let patience = ADDRESS_PATIENCE; left.length > 0; patience *= 2) {
+  for (let timeout = ADDRESS_TIMEOUT; left.length > 0; timeout *= 2) {
     const late: Multiaddr[] = []
     for (const address of left) {
       // the only address that has not failed gets all the remaining time
-      const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(patience)
+      const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(timeout)
       try {
         return await dial(address, either(signal, silence))
       } catch (err) {
@@ -293,86 +285,4 @@ async function openOn (
 
 function either (one: AbortSignal, other: AbortSignal | undefined): AbortSignal {
   return other === undefined ? one : firstOf(one, other)
-}
-
-/**
- * Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not
- * answer may take all the time that a dial has.
- */
-export class DialOrder {
-  /**
-   * How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most
-   * MAX_MEMBERS.
-   */
-  readonly #late = new Map<string, number>()
-  readonly #interfaces: typeof networkInterfaces
-
-  /** @param interfaces - lists the network interfaces of this host */
-  constructor (interfaces: typeof networkInterfaces = networkInterfaces) {
-    this.#interfaces = interfaces
-  }
-
-  /** Sorts addresses by how likely they lead anywhere, the best first. */
-  sort (addresses: readonly Multiaddr[]): Multiaddr[] {
-    if (addresses.length < 2) return [...addresses]
-    const own = networksOf(this.#interfaces)
-    return addresses
-      .map(address => ({ address, rank: rank(address, own) }))
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ address }) => address)
-  }
-
-  /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
-  of (peer: PeerId, addresses: readonly Multiaddr[]): { addresses: Multiaddr[], turn: number } {
-    const turn = this.#late.get(peer.toString()) ?? 0
-    const sorted = this.sort(addresses)
-    const from = turn % Math.max(1, sorted.length)
-    return { addresses: [...sorted.slice(from), ...sorted.slice(0, from)], turn }
-  }
-
-  /** Notes that a dial timed out. It counts once, however many callers waited for it. */
-  ranOutOfTime (peer: PeerId, turn: number): void {
-    const id = peer.toString()
-    if ((this.#late.get(id) ?? 0) === turn) putLast(this.#late, id, turn + 1, MAX_MEMBERS)
-  }
-}
-
-/**
- * Lower ranks are dialled first. A firewall most likely lets members through on a network that they share: first the
- * subnet of an interface, public or not, then addresses routed in the same private network. Other private addresses may
- * belong to a bridge inside the peer's host, and loopback leads to this host.
- */
-function rank (address: Multiaddr, { subnets, routed }: Networks): number {
-  if (isLoopback(address)) return 4
-  if (isIn(address, subnets)) return 0
-  if (!isPrivate(address)) return 2
-  return isIn(address, routed) ? 1 : 3
-}
-
-/** The subnets of this host's interfaces, and the private networks that contain them. */
-interface Networks { readonly subnets: BlockList, readonly routed: BlockList }
-
-/**
- * Prefix length of the private networks that clouds and VPNs route within. An interface shows only a part of such a
- * network, often just its own address.
- */
-function routedBits (address: string): number {
-  if (address.startsWith('10.')) return 8
-  return address.startsWith('100.') ? 10 : Infinity
-}
-
-function networksOf (interfaces: typeof networkInterfaces): Networks {
-  const networks = { subnets: new BlockList(), routed: new BlockList() }
-  try {
-    for (const { cidr } of Object.values(interfaces()).flatMap(addresses => addresses ?? [])) {
-      const [address = '', bits] = cidr?.split('/') ?? []
-      if (bits === undefined) continue
-      const family = address.includes(':') ? 'ipv6' : 'ipv4'
-      networks.subnets.addSubnet(address, Number(bits), family)
-      networks.routed.addSubnet(address, Math.min(Number(bits), routedBits(address)), family)
-    }
-  } catch {
-    // listing the interfaces takes a file descriptor; without the list, only the order of the addresses suffers
-  }
-  return networks
 }

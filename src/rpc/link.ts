@@ -8,16 +8,15 @@ import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf }
 import { LeakyCount } from '../util/limits.js'
 import { isRefusal } from '../transport/error-texts.js'
 import { Requester } from './requester.js'
-import type { Clock } from '../util/clock.js'
-import type { Way, Ways } from './ways.js'
+import type { Route, StreamOpener } from './stream-opener.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { RequesterSettings } from './requester.js'
 
 /** What the links to all peers have in common. */
 export interface LinkSettings extends RequesterSettings {
-  ways: Pick<Ways, 'open'>
+  opener: Pick<StreamOpener, 'open'>
   log: Logger
-  readonly isStarted: boolean
+  isStarted: boolean
 }
 
 /** What a link reports to its Peer object. */
@@ -106,7 +105,7 @@ export class Link {
       state.waiting++
       return state.requester
     }
-    if (this.#mayOpenNone) throw this.#endedTooMany()
+    if (this.#isRateLimited) throw this.#rateLimitError()
     const givenUp = Promise.withResolvers<never>()
     const requester = Promise.race([this.#connect(() => this.#state === opening), givenUp.promise])
     const opening: State = { name: 'opening', waiting: 1, requester, giveUp: givenUp.reject }
@@ -117,7 +116,7 @@ export class Link {
   /**
    * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the
    * refusal may predate this call: 1. a process has died, and this node dials it; 2. it restarts, and loads a value; 3.
-   * the value is removed, and the process has to be told; 4. the refusal arrives.
+   * the value is removed, and the process has to be notified; 4. the refusal arrives.
    */
   async reach (): Promise<Requester> {
     try {
@@ -134,7 +133,7 @@ export class Link {
    */
   #reach (): Promise<Requester> {
     if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
-    if (this.#mayOpenNone && this.#reaching === undefined) return Promise.reject(this.#endedTooMany())
+    if (this.#isRateLimited && this.#reaching === undefined) return Promise.reject(this.#rateLimitError())
     const isWanted = (): boolean =>
       this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
     this.#reaching ??= this.#connect(isWanted).finally(() => {
@@ -143,11 +142,11 @@ export class Link {
     return this.#reaching
   }
 
-  get #mayOpenNone (): boolean {
+  get #isRateLimited (): boolean {
     return this.#opened.left(this.#settings.clock.now()) >= OPENINGS.burst
   }
 
-  #endedTooMany (): PeerUnreachableError {
+  #rateLimitError (): PeerUnreachableError {
     return new PeerUnreachableError(this.#peer.toString(), 'it has ended one stream after the other')
   }
 
@@ -212,14 +211,14 @@ export class Link {
   async #connect (isWanted: () => boolean): Promise<Requester> {
     const since = this.#settings.clock.now()
     const connections = this.#connections
-    let way = await this.#openStream(isWanted)
+    let route = await this.#openStream(isWanted)
     // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer
     //    connects; 4. the relay is found
-    if (way.via !== undefined && connections !== this.#connections && isWanted()) {
-      way.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
-      way = await this.#openStream(isWanted)
+    if (route.via !== undefined && connections !== this.#connections && isWanted()) {
+      route.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
+      route = await this.#openStream(isWanted)
     }
-    const { stream, via } = way
+    const { stream, via } = route
     if (!isWanted()) {
       const err =
         this.#state?.name === 'failed'
@@ -228,7 +227,7 @@ export class Link {
       stream.abort(err)
       throw err
     }
-    const requester = this.#requesterOn({ stream, via })
+    const requester = this.#requesterOn(route)
     this.open = requester
     this.via = via
     this.#opened.add(1, since)
@@ -239,29 +238,35 @@ export class Link {
   }
 
   /** Closes a relayed stream, because there is a direct connection now. Open requests are sent again. */
-  goStraight (): void {
+  preferDirect (): void {
     this.#connections++
     if (this.via !== undefined) this.open?.close(new ConnectionLostError('there is a connection to the peer again'))
   }
 
-  async #openStream (isWanted: () => boolean): Promise<Way> {
-    const { ways, timeout, clock } = this.#settings
-    const patience = Math.min(timeout, CONNECT_TIMEOUT)
+  async #openStream (isWanted: () => boolean): Promise<Route> {
+    const { opener, timeout, clock } = this.#settings
+    const connectTimeout = Math.min(timeout, CONNECT_TIMEOUT)
     const start = clock.now()
+    const opening = opener.open(this.#peer, connectTimeout, () => { this.preferDirect() })
     try {
-      return await inTime(clock, 2 * patience, ways.open(this.#peer, patience, () => { this.goStraight() }))
+      // each step has its own timeout, but callers must not depend on libp2p keeping to those
+      return await within(clock, 2 * connectTimeout, opening, () => {
+        const late = new TimeoutError(`no stream within ${2 * connectTimeout} ms`)
+        opening.then(({ stream }) => { stream.abort(late) }, () => {})
+        throw late
+      })
     } catch (err) {
       const refused = isRefusal(err)
       this.#events.onFailed(start, refused)
       if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.#events.onUnserved(err)
       const error = new PeerUnreachableError(this.#peer.toString(), messageOf(err), err, refused)
       // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
-      if (isWanted()) this.#fail(error, clock.now() - start < patience ? CONNECT_PAUSE : timeout)
+      if (isWanted()) this.#fail(error, clock.now() - start < connectTimeout ? CONNECT_PAUSE : timeout)
       throw error
     }
   }
 
-  #requesterOn ({ stream, via }: Way): Requester {
+  #requesterOn ({ stream, via }: Route): Requester {
     const requester: Requester = new Requester({
       stream,
       peer: this.#peer,
@@ -277,30 +282,5 @@ export class Link {
       }
     }, this.#settings)
     return requester
-  }
-}
-
-/**
- * An overall deadline for opening a stream. Each step has its own timeout, but callers must not depend on libp2p
- * keeping to those.
- */
-async function inTime (clock: Clock, ms: number, opening: Promise<Way>): Promise<Way> {
-  let isLate = false
-  try {
-    return await within(clock, ms, opening, () => {
-      isLate = true
-      throw new TimeoutError(`no stream within ${ms} ms`)
-    })
-  } finally {
-    if (isLate) {
-      opening.then(
-        ({ stream }) => {
-          stream.abort(new TimeoutError('it was opened too late'))
-        },
-        () => {
-        /* the caller already has its TimeoutError */
-        }
-      )
-    }
   }
 }

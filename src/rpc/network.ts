@@ -8,23 +8,19 @@ import { FairTurns } from './fair-turns.js'
 import { within } from '../util/clock.js'
 import { PING, PROBE } from './messages/cluster.js'
 import { Relay } from './relay.js'
-import { Ways } from './ways.js'
+import { StreamOpener } from './stream-opener.js'
 import { Reach } from '../cluster/membership/reach.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer } from './peer.js'
-import type { LinkSettings } from './link.js'
 import type { ReachInit } from '../cluster/membership/reach.js'
 import type { Others } from './port.js'
 import type { Probed } from './messages/cluster.js'
-import type { PeerId, StreamHandler } from '@libp2p/interface'
+import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { PeerSettings } from './peer.js'
 
 export interface NetworkInit
-  extends
-  Omit<LinkSettings, 'outgoing' | 'incoming' | 'isStarted' | 'ways'>,
-  Pick<PeerSettings, 'answers' | 'onPeer' | 'dialler' | 'onSilent' | 'isLegacy'>,
-  Pick<ReachInit, 'others' | 'random' | 'onApart'> {
+  extends Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>, Omit<ReachInit, 'transport'> {
   /**
    * Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See
    * rpc/wire/frames.ts.
@@ -39,64 +35,68 @@ export interface NetworkInit
 
 /** A peer needs one stream to us; a few more are taken while an old one is being closed. */
 const STREAM_LIMITS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
-/** Below this number of peers, none is forgotten. */
+/** Below this number of peers, none is evicted. */
 const FEW = 64
 
 export class Network implements Others {
-  readonly #turns = new FairTurns()
   readonly reach: Reach
   readonly #relay: Relay | undefined
   readonly #init: NetworkInit
   readonly #peers = new Map<string, Peer>()
   /** Peers that have a stream to or from this node, or a lease that it granted. Some may have neither any more. */
-  readonly #inTouch = new Set<Peer>()
+  readonly #active = new Set<Peer>()
   readonly #settings: PeerSettings
-  /** The number of peers at which #forget runs next. */
+  /** The number of peers at which #evictIdle runs next. */
   #limit = FEW
-  #isStarted = false
 
   constructor (init: NetworkInit) {
     this.#init = init
-    const { clock, log, dialler, protocols } = init
-    this.reach = this.#newReach()
-    this.#relay = this.#newRelay()
-    const isStarted = (): boolean => this.#isStarted
+    const { dialler, relayProtocol } = init
+    const reach = this.reach = new Reach({
+      ...init,
+      hasMet: id => this.hasMet(id),
+      transport: {
+        connect: id => dialler.tryConnect(this.peer(id).peerId),
+        isConnected: id => dialler.isConnected(this.peer(id).peerId),
+        isCrowded: () => dialler.isCrowded,
+        pingBy: (via, id, timeout) => this.peer(via).probe(id, timeout)
+      }
+    })
+    const accept = (peer: PeerId, stream: Stream, via: string): void => {
+      reach.lead(peer.toString(), via)
+      this.peer(peer).accept(stream)
+    }
+    this.#relay = relayProtocol === undefined ? undefined : new Relay({ ...init, protocol: relayProtocol, accept })
     this.#settings = {
       ...init,
-      ways: new Ways({
-        protocols,
-        dialler,
-        reach: this.reach,
-        relay: this.#relay,
-        peerId: id => this.peer(id).peerId,
-        clock,
-        log
-      }),
+      opener: new StreamOpener({ ...init, reach, relay: this.#relay }),
       outgoing: new ByteBudget(MAX_ALL_LONG_BYTES),
       incoming: new ByteBudget(MAX_ALL_INCOMING_BYTES),
-      turns: this.#turns,
-      onConnected: id => { this.reach.forget(id) },
-      onStream: peer => { this.#inTouch.add(peer) },
-      get isStarted () { return isStarted() }
+      turns: new FairTurns(),
+      reach,
+      active: this.#active,
+      isStarted: false
     }
   }
 
+  /** How many rounds of the event loop it takes until each stream with waiting requests has had a turn. */
   get waiting (): number {
-    return this.#turns.waiting
+    return this.#settings.turns.waiting
   }
 
   async start (): Promise<void> {
-    this.#isStarted = true
+    this.#settings.isStarted = true
     const { protocols, registrar } = this.#init
+    const onStream: StreamHandler = (stream, { remotePeer }) => { this.peer(remotePeer).accept(stream) }
     await Promise.all([
-      ...protocols.map(protocol => registrar.handle(protocol, this.#onStream, STREAM_LIMITS)),
+      ...protocols.map(protocol => registrar.handle(protocol, onStream, STREAM_LIMITS)),
       this.#relay?.start()
     ])
   }
 
   /** Rejects all pending requests. */
   async stop (): Promise<void> {
-    this.#isStarted = false
+    this.#settings.isStarted = false
     const reason = new ConnectionLostError('this node was stopped')
     for (const peer of this.#peers.values()) peer.stop(reason)
     const { protocols, registrar } = this.#init
@@ -121,8 +121,8 @@ export class Network implements Others {
   /**
    * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A
    * peer that this node has given up for a while is pinged all the same: 1. several members cut it off, for a removal
-   * that it did not confirm; 2. it is well, and connected; 3. if none of them asked it, all would take it for silent,
-   * and the first word of its death would be believed.
+   * that it did not confirm; 2. it is healthy, and connected; 3. if none of them asked it, all would take it for
+   * silent, and the first word of its death would be believed.
    */
   ping (id: string, timeout: number): Promise<boolean> {
     return this.peer(id).call(PING, undefined, { timeout, evenIfGivenUp: true }).then(() => true, () => false)
@@ -150,77 +150,45 @@ export class Network implements Others {
     return await this.ping(id, timeout) ? 'answers' : 'silent'
   }
 
-  #newReach (): Reach {
-    const { clock, dialler, random, others, onApart } = this.#init
-    return new Reach({
-      clock,
-      random,
-      others,
-      onApart,
-      hasMet: id => this.hasMet(id),
-      transport: {
-        connect: id => dialler.tryConnect(this.peer(id).peerId),
-        isConnected: id => dialler.isConnected(this.peer(id).peerId),
-        isCrowded: () => dialler.isCrowded,
-        pingBy: (via, id, timeout) => this.peer(via).probe(id, timeout)
-      }
-    })
+  /** The peers that this node has a stream to, except those that `unless` names. */
+  asked (unless?: (id: string) => boolean): Peer[] {
+    return [...this.#active].filter(peer => unless?.(peer.id) !== true && peer.isAsked)
   }
 
-  #newRelay (): Relay | undefined {
-    const { relayProtocol, dialler, registrar, clock, log, isWelcome } = this.#init
-    if (relayProtocol === undefined) return undefined
-    return new Relay({
-      protocol: relayProtocol,
-      dialler,
-      registrar,
-      clock,
-      log,
-      isWelcome,
-      accept: (peer, stream, via) => {
-        this.reach.lead(peer.toString(), via)
-        this.peer(peer).accept(stream)
-      }
-    })
-  }
-
-  /** Peers that this node has a stream to. */
-  asked (): Peer[] {
-    return this.#lately().filter(({ isAsked }) => isAsked)
-  }
-
-  /** Peers that count on being told of removals, by id, each with the latest {@link Clock.now} until which it does. */
+  /**
+   * Peers that count on being notified of removals, by id, each with the latest {@link Clock.now} until which it does.
+   */
   holders (): Map<string, number> {
     const now = this.#init.clock.now()
     const holders = new Map<string, number>()
-    for (const { id, notifiedUntil } of this.#lately()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
+    for (const { id, notifiedUntil } of this.#pruneActive()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
     return holders
   }
 
   /** Ends every lease that this node has granted. The peers then open new streams. */
   endLeases (reason: Error): void {
-    for (const peer of this.#lately()) peer.endLeases(reason)
+    for (const peer of this.#pruneActive()) peer.endLeases(reason)
   }
 
   #add (id: string, who: string | PeerId): Peer {
-    if (this.#peers.size >= this.#limit) this.#forget()
+    if (this.#peers.size >= this.#limit) this.#evictIdle()
     const peer = new Peer(id, typeof who === 'string' ? peerIdOf(who) : who, this.#settings)
     this.#peers.set(id, peer)
     return peer
   }
 
-  #lately (): Peer[] {
-    for (const peer of this.#inTouch) if (peer.silentSince !== undefined) this.#inTouch.delete(peer)
-    return [...this.#inTouch]
+  #pruneActive (): Peer[] {
+    for (const peer of this.#active) if (peer.silentSince !== undefined) this.#active.delete(peer)
+    return [...this.#active]
   }
 
   /**
-   * Forgets peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when
+   * Evicts peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when
    * one of them comes back, this node has to know for how long it may have missed removals.
    */
-  #forget (): void {
-    // this call drops silent peers from #inTouch; otherwise only a removal does, and there may never be one
-    this.#lately()
+  #evictIdle (): void {
+    // this call drops silent peers from #active; otherwise only a removal does, and there may never be one
+    this.#pruneActive()
     const heard: Array<{ id: string, at: number }> = []
     for (const { id, silentSince: at } of this.#peers.values()) {
       if (at === -Infinity) this.#peers.delete(id)
@@ -230,9 +198,5 @@ export class Network implements Others {
     for (const { id } of heard.slice(MAX_MEMBERS)) this.#peers.delete(id)
     // doubled, so that this does not run for each newcomer when most peers stay
     this.#limit = Math.max(FEW, 2 * this.#peers.size)
-  }
-
-  readonly #onStream: StreamHandler = (stream, { remotePeer }) => {
-    this.peer(remotePeer).accept(stream)
   }
 }

@@ -13,7 +13,7 @@ import { PendingGet } from './pending-get.js'
 import { RequestQuota } from './request-quota.js'
 import type { LinkSettings } from './link.js'
 import type { Dialler } from './dialler.js'
-import type { CallOptions, FetchOptions, GetReceiver, Other, Receiver } from './port.js'
+import type { CallOptions, FetchOptions, GetReceiver, Other } from './port.js'
 import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
 import type { Message } from './messages/message.js'
@@ -22,6 +22,7 @@ import type { PeerId, Stream } from '@libp2p/interface'
 import type { PendingRequest } from './pending-request.js'
 import type { RequestQuotas } from './request-quota.js'
 import type { ResponderSettings } from './responder.js'
+import type { Reach } from '../cluster/membership/reach.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 const CLOSING_TIME = 200
@@ -36,11 +37,10 @@ export interface PeerSettings extends LinkSettings, ResponderSettings {
    * aborted.
    */
   onPeer: (id: string) => Promise<void>
-  /** Called when a connection to a peer has opened. */
-  onConnected: (id: string) => void
-  /** Called when a stream from or to the peer has opened. */
-  onStream: (peer: Peer) => void
-  /** Called when a peer has been silent for a second on a direct connection. @default nobody is told */
+  reach: Pick<Reach, 'forget'>
+  /** A peer adds itself when a stream from or to it opens. */
+  active: Set<Peer>
+  /** Called when a peer has been silent for a second on a direct connection. */
   onSilent?: ((peer: Peer) => void) | undefined
 }
 
@@ -60,9 +60,9 @@ export class Peer implements Other {
   #heardAt = -Infinity
   /**
    * When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on
-   * being told of removals.
+   * being notified of removals.
    */
-  #countedAt = -Infinity
+  #notifiedAt = -Infinity
   /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
   #triedAt = -Infinity
   /** Whether the peer's host refused that attempt. */
@@ -80,13 +80,13 @@ export class Peer implements Other {
       onOpen: () => {
         this.wasMet = true
         this.#tried(settings.clock.now(), false)
-        settings.onStream(this)
+        settings.active.add(this)
       },
       onFailed: (since, isRefused) => { this.#tried(since, isRefused) },
       onUnserved: err => { if (this.#leaving !== undefined) this.ended(err) },
       onEnd: (reason, contactAt) => {
         // see lastContact
-        if (contactAt !== undefined && this.#activeAt !== -Infinity) this.#heard(contactAt)
+        if (this.#activeAt !== -Infinity) this.#heardAt = Math.max(this.#heardAt, contactAt ?? -Infinity)
         this.logViolation(reason)
       },
       onSilence: err => { this.cutOff(err) },
@@ -101,33 +101,6 @@ export class Peer implements Other {
     const request = new PendingGet(this.id, group, keys, ask, receiver)
     this.#send(request)
     return request
-  }
-
-  /** As {@link get}, for one key. */
-  ask (group: string, key: string, ask: Ask, receiver: Receiver): void {
-    const { isOneOfMany = false, isOnlyThere = false, waits } = receiver
-    let isOpen = true
-    const failed = (_index: number, err: Error): void => {
-      if (!isOpen) return
-      isOpen = false
-      receiver.failed(err)
-    }
-    const answered = (_index: number, value: Value | undefined): void => {
-      isOpen = false
-      receiver.answered(value)
-    }
-    const request = new PendingGet(this.id, group, [key], ask, {
-      isOneOfMany,
-      isOnlyThere,
-      waits,
-      answered,
-      failed,
-      flush: () => {}
-    })
-    receiver.whenAborted(reason => {
-      request.fail(reason)
-    })
-    this.#send(request)
   }
 
   /** See {@link Other.fetch}. */
@@ -177,21 +150,17 @@ export class Peer implements Other {
   async touch (): Promise<Lease | 'dead' | 'lost'> {
     const known = this.lease ?? (this.isGone ? 'dead' : this.isSilent ? 'lost' : undefined)
     if (known !== undefined) return known
+    const ping = (): Promise<unknown> => this.call(PING, undefined).catch((err: unknown) => err)
     this.#touches++
-    const err = await this.#ping()
     // a stream breaks when a process dies, and only a new one finds that nobody is there
-    if (err instanceof ConnectionLostError && !this.isGone) await this.#ping()
+    if (await ping() instanceof ConnectionLostError && !this.isGone) await ping()
     this.#touches--
     return this.lease ?? (this.isGone ? 'dead' : 'lost')
   }
 
+  /** A call of {@link touch} waits for the peer's answer. */
   get isSought (): boolean {
     return this.#touches > 0
-  }
-
-  /** @returns why the peer did not answer; undefined = it did */
-  #ping (): Promise<unknown> {
-    return this.call(PING, undefined).then(() => undefined, (err: unknown) => err)
   }
 
   /** Opens the stream, so that the first request does not wait for it. @throws PeerUnreachableError */
@@ -322,11 +291,11 @@ export class Peer implements Other {
   }
 
   /**
-   * {@link Clock.now} until when the peer counts on being told of removals: it may hold a lease from this node, or has
-   * just caught up. May be in the past.
+   * {@link Clock.now} until when the peer counts on being notified of removals: it may hold a lease from this node, or
+   * has just caught up. May be in the past.
    */
   get notifiedUntil (): number {
-    let at = this.#countedAt
+    let at = this.#notifiedAt
     for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
     return at + LEASE
   }
@@ -338,13 +307,9 @@ export class Peer implements Other {
     return at
   }
 
-  #heard (at: number): void {
-    this.#heardAt = Math.max(this.#heardAt, at)
-  }
-
   // ---- ending and resuming contact ----
 
-  /** The peer is connected again, or said to be well: it may be asked again, whatever failed before. */
+  /** The peer is connected again, or said to be healthy: it may be asked again, whatever failed before. */
   reached (): void {
     this.#tried(this.#settings.clock.now(), false)
     this.#link.retry()
@@ -353,9 +318,9 @@ export class Peer implements Other {
   /** Called when a connection to the peer has opened. */
   connected (): void {
     this.wasMet = true
-    this.#settings.onConnected(this.id)
+    this.#settings.reach.forget(this.id)
     this.reached()
-    this.#link.goStraight()
+    this.#link.preferDirect()
   }
 
   /**
@@ -369,8 +334,8 @@ export class Peer implements Other {
   }
 
   /**
-   * Notes that the peer has said goodbye, or is a member again. A peer that leaves is told of removals until it closes
-   * its connections, or takes no streams any more.
+   * Notes that the peer has said goodbye, or is a member again. A peer that leaves is notified of removals until it
+   * closes its connections, or takes no streams any more.
    */
   setLeaving (isLeaving: boolean): void {
     this.#leaving = isLeaving ? Promise.withResolvers() : undefined
@@ -391,8 +356,8 @@ export class Peer implements Other {
       }, CLOSING_TIME)
     }
     this.#link.ended(reason)
-    this.#endOwn(reason)
-    this.#countedAt = -Infinity
+    this.#closeInbound(reason)
+    this.#notifiedAt = -Infinity
     this.#tried(this.#settings.clock.now(), true)
   }
 
@@ -401,7 +366,7 @@ export class Peer implements Other {
    */
   endStreams (reason: Error): void {
     this.#link.end(reason)
-    this.#endOwn(reason)
+    this.#closeInbound(reason)
   }
 
   /**
@@ -409,14 +374,14 @@ export class Peer implements Other {
    * stream. The connection stays: a peer that is only slow would have to make a new one, which costs both sides more
    * than the work that it was slow at.
    *
-   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be told to a member
+   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be sent to a member
    * that is cut off; 2. that member is back, and both open streams; 3. the removal of 1. times out. If the new streams
-   * ended as well, a steady flow of removals would keep a merely busy member apart for ever
+   * ended as well, a steady flow of removals would keep a merely busy member apart forever
    */
   avoid (reason: Error, since = Infinity): void {
     if (this.openSince > since) return
     this.#link.avoid(reason)
-    this.#endOwn(reason)
+    this.#closeInbound(reason)
   }
 
   /** Like {@link avoid}, but cuts the connections too: the peer is frozen, or gone. */
@@ -435,10 +400,10 @@ export class Peer implements Other {
     this.#leaving?.resolve()
     this.#leaving = undefined
     this.#link.stop(reason)
-    this.#endOwn(reason)
+    this.#closeInbound(reason)
   }
 
-  #endOwn (reason: Error): void {
+  #closeInbound (reason: Error): void {
     for (const responder of this.#responders) responder.close(reason)
   }
 
@@ -450,17 +415,16 @@ export class Peer implements Other {
     if (stream.status !== 'open') return
     const contactBefore = this.lastContact
     this.reached()
-    const { onPeer, onStream } = this.#settings
     const responder: Responder = new Responder({
       stream,
       peer: this.id,
       quotas: this.#quotas,
-      ready: onPeer(this.id),
+      ready: this.#settings.onPeer(this.id),
       contactBefore,
       onClose: reason => { this.#ended(responder, reason) }
     }, this.#settings)
     this.#responders.add(responder)
-    onStream(this)
+    this.#settings.active.add(this)
     if (this.#responders.size <= MAX_PEER_STREAMS) return
     // the oldest stream is the likeliest to be on a connection that has died unnoticed
     const [oldest] = this.#responders
@@ -469,13 +433,13 @@ export class Peer implements Other {
 
   /**
    * Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it,
-   * and counts on being told of removals.
+   * and counts on being notified of removals.
    */
   #ended (responder: Responder, reason: Error): void {
     this.logViolation(reason)
     const { activeAt, caughtUpAt } = responder
-    this.#heard(activeAt)
-    this.#countedAt = Math.max(this.#countedAt, activeAt, caughtUpAt)
+    this.#heardAt = Math.max(this.#heardAt, activeAt)
+    this.#notifiedAt = Math.max(this.#notifiedAt, activeAt, caughtUpAt)
     this.#responders.delete(responder)
   }
 
@@ -484,7 +448,7 @@ export class Peer implements Other {
     if (err instanceof ProtocolViolationError) this.#settings.log.error('cutting off %s: %s', this.id, err.message)
   }
 
-  // ---- forgetting the peer ----
+  // ---- evicting the peer ----
 
   /**
    * {@link Clock.now} when the peer was last heard, −Infinity = never. Undefined while anything else about it still

@@ -15,7 +15,7 @@ export interface Others {
   /** Returns the process with this id: the same object for as long as this node remembers it. */
   peer (id: string): Other
   /** The peers that this node has a stream to. */
-  asked (): Other[]
+  asked (unless?: (id: string) => boolean): Other[]
   /**
    * The peers that count on being told of removals, by id, each with the latest {@link Clock.now} until which it does.
    */
@@ -47,10 +47,8 @@ export interface Other {
    * may be called before this returns.
    */
   get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): CancellableGet
-  /** Asks for a value without creating a promise. `receiver` may be called before this returns. */
-  ask (group: string, key: string, ask: Ask, receiver: Receiver): void
   /**
-   * Like {@link ask}, but returns a promise. The value's bytes may be a view of a larger buffer; undefined = a moved
+   * Asks for one value, and returns a promise. The value's bytes may be a view of a larger buffer; undefined = a moved
    * value was asked for, and the peer has none.
    *
    * Rejects with LoadError, CodecError or ValueTooLargeError when the peer could not produce it, OverloadedError when
@@ -107,26 +105,6 @@ export interface GetReceiver {
   /**
    * How long the peer may be silent before the get goes elsewhere; see watchdog.ts. 'briefly' if the get has already
    * waited for another member in vain.
-   * @default until the peer is given up
-   */
-  readonly waits?: 'briefly' | 'long' | undefined
-}
-
-/**
- * The caller that waits for a value. When it aborts, the peer is told that nobody waits any more. Either `answered` or
- * `failed` is called, and must not throw.
- */
-export interface Receiver extends Abortable {
-  /** @param value - its bytes are a view of a larger buffer; undefined = a miss */
-  answered (value: Value | undefined): void
-  failed (err: unknown): void
-  /** The value is loaded together with others that are wanted in this tick: their requests are sent together. */
-  readonly isOneOfMany?: boolean
-  /** Only this peer can supply the value: ask even if the network loses large packets. A small value still arrives. */
-  readonly isOnlyThere?: boolean
-  /**
-   * How long the peer may be silent before the get goes elsewhere; see {@link Silence}. 'briefly' if the get has
-   * already waited for another member in vain.
    * @default until the peer is given up
    */
   readonly waits?: 'briefly' | 'long' | undefined

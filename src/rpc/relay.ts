@@ -1,13 +1,15 @@
 // Streams to members that this node cannot reach, through one that reaches both. At either end such a stream is like
-// any other stream for requests: contact, leases and removals are between the two ends, and to them the member in the
-// middle is a part of the network.
+// any other stream for requests: contact, leases and removals are between the two ends, and to them the relay is
+// a part of the network.
 //
-//   asker ── to ──► middle ── from ──► member: "", and takes the stream      middle: "" ──► asker      from now on the middle forwards all bytes
+//   asker ── "to …" ──► relay ── "from …" ──► member
+//   asker ◄──── "" ──── relay ◄───── "" ───── member      from now on the relay forwards all bytes
 
 import { rightAfter, within } from '../util/clock.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../api/errors.js'
-import { parsePeerId } from '../transport/addresses.js'
+import { parsePeerId, peerIdOf } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
+import { onEnd } from './streams.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
@@ -29,11 +31,10 @@ export interface RelayInit {
 /** Milliseconds allowed for each step of opening a relayed stream. The members are already connected. */
 const OPENED_WITHIN = 2_000
 /**
- * Limit for the relayed streams of one peer, as an end or as the middle. Each pair of members that cannot reach each
+ * Limit for the relayed streams of one peer, as an end or as the relay. Each pair of members that cannot reach each
  * other needs one per direction.
  */
 const MAX_STREAMS = 1_000
-const FIRST_WORDS = ['to', 'from'] as const
 
 export class Relay {
   readonly #init: RelayInit
@@ -58,19 +59,17 @@ export class Relay {
    * Opens a stream for requests to `peer` through the member `via`. Rejects when `via` does not reach the peer, or
    * cannot relay.
    */
-  open (via: PeerId, peer: string): Promise<Stream> {
-    return this.#open(via, `to ${peer}`)
+  open (via: string, peer: string): Promise<Stream> {
+    return this.#open(peerIdOf(via), `to ${peer}`)
   }
 
   async #open (at: PeerId, request: string): Promise<Stream> {
     const { dialler, protocol, clock } = this.#init
     const stream = await dialler.openStream(at, protocol, { timeout: OPENED_WITHIN })
     try {
-      const answer = readText(stream)
+      const answer = readText(stream, clock)
       sendText(stream, request)
-      const refusal = await within(clock, OPENED_WITHIN, answer, () => {
-        throw new ConnectionLostError(`no answer within ${OPENED_WITHIN} ms`)
-      })
+      const refusal = await answer
       if (refusal !== '') throw new PeerUnreachableError(at.toString(), refusal)
       return stream
     } catch (err) {
@@ -82,24 +81,21 @@ export class Relay {
   readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
     const { clock, log } = this.#init
     try {
-      const request = await within(clock, OPENED_WITHIN, readText(stream), () => {
-        throw new ConnectionLostError('it did not say whom the stream is for')
-      })
-      const [word, id = ''] = request.split(' ')
+      const [word, id = ''] = (await readText(stream, clock)).split(' ')
       const peer = parsePeerId(id)
-      if (peer === undefined || !FIRST_WORDS.some(known => known === word)) {
+      if (peer === undefined || (word !== 'to' && word !== 'from')) {
         throw new ProtocolViolationError('a stream that is for nobody')
       }
-      if (word === 'to') await this.#leadOn(stream, remotePeer, peer)
+      if (word === 'to') await this.#forward(stream, remotePeer, peer)
       else this.#take(stream, peer, remotePeer)
     } catch (err) {
-      log('a stream from %p could not be led on - %e', remotePeer, err)
+      log('a stream from %p could not be relayed - %e', remotePeer, err)
       stream.abort(err as Error)
     }
   }
 
-  /** Relays a stream as the member in the middle. Does not dial `to`: another member may already be connected to it. */
-  async #leadOn (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
+  /** Relays a stream. Does not dial `to`: another member may already be connected to it. */
+  async #forward (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
     const { dialler } = this.#init
     let next: Stream
     try {
@@ -110,8 +106,8 @@ export class Relay {
       return
     }
     const end = (reason: Error): void => { for (const each of [stream, next]) each.abort(reason) }
-    handOn(stream, next, end)
-    handOn(next, stream, end)
+    pipeTo(stream, next, end)
+    pipeTo(next, stream, end)
     if (stream.status === 'open') sendText(stream, '')
     else end(new ConnectionLostError('nobody waits for the stream any more'))
   }
@@ -119,7 +115,7 @@ export class Relay {
   #take (stream: Stream, peer: PeerId, via: PeerId): void {
     const { isWelcome, accept } = this.#init
     if (!isWelcome(peer.toString())) {
-      sendText(stream, 'it is not let in there')
+      sendText(stream, 'it is not admitted there')
       return
     }
     sendText(stream, '')
@@ -128,7 +124,7 @@ export class Relay {
 }
 
 /** Forwards bytes, no faster than the other side takes them. */
-function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
+function pipeTo (from: Stream, to: Stream, end: (reason: Error) => void): void {
   let isFull = false
   const pressure = new BackPressure(from, () => isFull, end)
   from.addEventListener('message', ({ data }) => {
@@ -146,11 +142,7 @@ function handOn (from: Stream, to: Stream, end: (reason: Error) => void): void {
       pressure.resumeIfAble()
     })
   })
-  for (const event of ['remoteCloseWrite', 'close'] as const) {
-    from.addEventListener(event, () => {
-      end(new ConnectionLostError('the other end has closed the stream'))
-    })
-  }
+  onEnd(from, end)
 }
 
 // Before a stream is relayed, each side says one short text and waits for the answer: its length in a byte, then its
@@ -163,7 +155,7 @@ function sendText (stream: Stream, text: string): void {
   stream.send(Buffer.concat([Buffer.of(bytes.length), bytes]))
 }
 
-function readText (stream: Stream): Promise<string> {
+function readText (stream: Stream, clock: Clock): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>()
   let bytes = Buffer.alloc(0)
   const onMessage = ({ data }: { data: { subarray: () => Uint8Array } }): void => {
@@ -175,12 +167,11 @@ function readText (stream: Stream): Promise<string> {
     else resolve(bytes.toString('utf8', 1))
   }
   stream.addEventListener('message', onMessage)
-  for (const event of ['remoteCloseWrite', 'close'] as const) {
-    stream.addEventListener(event, () => {
-      reject(new ConnectionLostError('the stream was closed'))
-    })
-  }
+  onEnd(stream, reject)
+  const text = within(clock, OPENED_WITHIN, promise, () => {
+    throw new ConnectionLostError(`the other end said nothing within ${OPENED_WITHIN} ms`)
+  })
   // the stream may be lost before anybody awaits this promise
-  promise.catch(() => {})
-  return promise
+  text.catch(() => {})
+  return text
 }

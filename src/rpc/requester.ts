@@ -10,6 +10,7 @@ import { INDEX_BITS, notOpen } from './pending-request.js'
 import { Outbox } from './outbox.js'
 import { PING } from './messages/cluster.js'
 import { Watchdog } from './watchdog.js'
+import { onEnd } from './streams.js'
 import type { Clock } from '../util/clock.js'
 import type { Observer } from '../observability/tracing.js'
 import type { Stream, PeerId } from '@libp2p/interface'
@@ -83,8 +84,7 @@ export class Requester implements Watched {
     this.#watchdog = new Watchdog(this, clock, timeout)
     this.#outbox = new Outbox(stream, this, outgoing)
     this.#reader = new FrameReader(incoming, (id, failure) => { this.#onAnswer(id, failure) })
-    const lost = (): void => { this.close(new ConnectionLostError('the peer closed the stream')) }
-    for (const end of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(end, lost)
+    onEnd(stream, err => { this.close(err) })
   }
 
   /** The peer has not answered for a second or more. */

@@ -14,6 +14,7 @@ import { Outbox } from './outbox.js'
 import { ServedGet } from './served-get.js'
 import { readFrame, writeFrame } from './messages/message.js'
 import { toFailure } from './wire/remote-failure.js'
+import { onEnd } from './streams.js'
 import type { Clock } from '../util/clock.js'
 import type { Stream } from '@libp2p/interface'
 import type { Answerers } from './answerers.js'
@@ -108,8 +109,7 @@ export class Responder implements ReplyStream, OutboxOwner {
       () => { this.#onReady() },
       (err: unknown) => { this.close(err instanceof Error ? err : new Error(messageOf(err))) }
     )
-    const end = (): void => { this.close(new Error('the peer closed the stream')) }
-    for (const event of ['remoteCloseWrite', 'close'] as const) stream.addEventListener(event, end)
+    onEnd(stream, err => { this.close(err) })
   }
 
   /**

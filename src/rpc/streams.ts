@@ -83,7 +83,7 @@ export async function sendMessages (stream: Stream, messages: readonly Uint8Arra
 }
 
 /** Runs `work` on a stream, which is aborted when the work fails or takes too long. */
-export async function cutOffAt<T> (stream: Stream, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+export async function abortOnFailure<T> (stream: Stream, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   const onAbort = (): void => { stream.abort(signal.reason as Error) }
   signal.addEventListener('abort', onAbort, { once: true })
   try {
@@ -94,5 +94,12 @@ export async function cutOffAt<T> (stream: Stream, signal: AbortSignal, work: ()
     throw err
   } finally {
     signal.removeEventListener('abort', onAbort)
+  }
+}
+
+/** Calls back, perhaps twice, when either end has closed a stream. */
+export function onEnd (stream: Stream, callback: (reason: ConnectionLostError) => void): void {
+  for (const event of ['remoteCloseWrite', 'close'] as const) {
+    stream.addEventListener(event, () => { callback(new ConnectionLostError('the peer closed the stream')) })
   }
 }

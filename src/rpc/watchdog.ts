@@ -113,7 +113,7 @@ export class Watchdog {
   /**
    * Detects within 1.5 s that a peer does not answer: long before it counts as gone, since it may only be busy. A get
    * that has waited for another silent peer does not wait for this one as well. The connection may also be at fault;
-   * see passage.ts.
+   * see path-probe.ts.
    */
   #checkSilence (now: number, late: number): void {
     const watched = this.#watched

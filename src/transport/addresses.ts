@@ -6,6 +6,7 @@ import { CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, mu
 import { networkInterfaces } from 'node:os'
 import { messageOf, show } from '../api/errors.js'
 import { putLast } from '../util/limits.js'
+import type { NetworkInterfaceInfo } from 'node:os'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -35,21 +36,20 @@ function asMultiaddr (text: string): string {
 
 /** The default listen address: all interfaces, by IPv6 if the host has IPv4 on loopback only. */
 export function listenByDefault (interfaces: typeof networkInterfaces = networkInterfaces): string {
-  const onNetwork = Object.values(interfacesOf(interfaces))
-    .flatMap(addresses => addresses ?? [])
-    .filter(({ internal }) => !internal)
+  const onNetwork = interfaceAddresses(interfaces).filter(({ internal }) => !internal)
   const hasIPv6Alone =
     onNetwork.some(({ family, address }) => family === 'IPv6' && !address.startsWith('fe80:')) &&
     !onNetwork.some(({ family }) => family === 'IPv4')
   return hasIPv6Alone ? '/ip6/::/tcp/0' : '/ip4/0.0.0.0/tcp/0'
 }
 
-function interfacesOf (interfaces: typeof networkInterfaces): ReturnType<typeof networkInterfaces> {
+/** The addresses of all network interfaces of this host. */
+export function interfaceAddresses (interfaces: typeof networkInterfaces): NetworkInterfaceInfo[] {
   try {
-    return interfaces()
+    return Object.values(interfaces()).flatMap(addresses => addresses ?? [])
   } catch {
     // listing the interfaces takes a file descriptor, and there may be none left
-    return {}
+    return []
   }
 }
 

@@ -3,7 +3,7 @@
 import { noise } from '@libp2p/noise'
 import { systemClock } from '../util/clock.js'
 import { DEFAULT_CLUSTER } from '../util/constants.js'
-import { LeanEncrypter, noiseCrypto } from './noise.js'
+import { LeanEncrypter, noiseCrypto } from './lean-encrypter.js'
 import { isPeerId, parsePeerId } from './addresses.js'
 import { nameOption, optionsObject, refuse } from '../api/validation.js'
 import { Gate } from './gate.js'

@@ -1,9 +1,4 @@
-// Settings for gossipsub, and a workaround: it forgets a peer when one of several connections to it ends.
-
-import { Timers } from '../util/timers.js'
-import type { Clock } from '../util/clock.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
-import type { Connection, Logger, PeerId } from '@libp2p/interface'
+// The settings of gossipsub.
 
 /**
  * Gossipsub settings, also for a node that brings its own gossipsub. Members must not be penalised for sharing a host
@@ -28,100 +23,6 @@ export const gossipsubSettings = {
   tagMeshPeers: false,
   // by default, the score of a peer that has left takes up memory for an hour
   scoreParams: { IPColocationFactorWeight: 0, retainScore: 10 * 60_000 }
-}
-
-/**
- * Milliseconds to wait after a connection ends. Gossipsub has cleaned up its streams by then; that clean-up would undo
- * an earlier renewal.
- */
-const SETTLED_AFTER = 100
-
-/** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
-const RECORD_INTERVAL = 60 * 60_000
-
-export interface GossipLinksInit {
-  components: Pick<GroupcacheComponents, 'connectionManager' | 'events' | 'peerStore' | 'registrar' | 'pubsub'>
-  clock: Clock
-  random: () => number
-  log: Logger
-}
-
-/**
- * 1. Two members have dialled each other, and have two connections; 2. the one that gossip goes over ends; 3. gossipsub
- *    takes the peer for gone, and
- * opens streams on new connections only. No news would pass between the two any more, as long as the other connection
- * lasts. So this class announces the remaining connection to gossipsub as if it were new, which changes nothing if
- * gossipsub still has its streams.
- */
-export class GossipLinks {
-  readonly #init: GossipLinksInit
-  readonly #timers: Timers
-
-  constructor (init: GossipLinksInit) {
-    this.#init = init
-    this.#timers = new Timers(init.clock)
-  }
-
-  start (): void {
-    this.#init.components.events.addEventListener('connection:close', this.#onClose)
-    this.#timers.every(RECORD_INTERVAL, () => { void this.#keepRecords() }, this.#init.random)
-  }
-
-  stop (): void {
-    this.#init.components.events.removeEventListener('connection:close', this.#onClose)
-    this.#timers.clear()
-  }
-
-  readonly #onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => {
-    if (this.#connectionTo(remotePeer) !== undefined) {
-      this.#timers.after(SETTLED_AFTER, () => {
-        void this.#renew(remotePeer)
-      })
-    }
-  }
-
-  /**
-   * 1. Six hours pass without a new stream to a connected peer, and libp2p forgets which protocols it has; 2. the peer
-   *    goes; 3. gossipsub, which is told
-   * by protocol, never hears of that, and keeps it in the mesh. So this method refreshes the records of connected
-   * peers.
-   */
-  async #keepRecords (): Promise<void> {
-    const {
-      components: { connectionManager, peerStore },
-      log
-    } = this.#init
-    const peers = new Map(
-      connectionManager.getConnections().map(({ remotePeer }) => [remotePeer.toString(), remotePeer])
-    )
-    for (const peer of peers.values()) {
-      await peerStore.merge(peer, {}).catch((err: unknown) => {
-        log('what is known of %p may be forgotten - %e', peer, err)
-      })
-    }
-  }
-
-  async #renew (peer: PeerId): Promise<void> {
-    const { components: { peerStore, registrar, pubsub }, log } = this.#init
-    try {
-      const { protocols } = await peerStore.get(peer)
-      const connection = this.#connectionTo(peer)
-      if (connection === undefined) return
-      // a Set, because all versions of the protocol share one topology
-      const topologies = new Set(
-        pubsub.protocols
-          .filter(protocol => protocols.includes(protocol))
-          .flatMap(protocol => registrar.getTopologies(protocol))
-      )
-      for (const topology of topologies) await topology.onConnect?.(peer, connection)
-    } catch (err) {
-      log('gossip with %p may have ended - %e', peer, err)
-    }
-  }
-
-  #connectionTo (peer: PeerId): Connection | undefined {
-    return this.#init.components.connectionManager.getConnections(peer).find(({ status }) => status === 'open')
-  }
 }
 
 function latin1 (bytes: Uint8Array | null | undefined): string {

@@ -106,7 +106,7 @@ export const INVALIDATION_TIMEOUT = 30_000
  * invalidation/removal-log.ts.
  */
 export const MISSED_MARGIN = 2 * LEASE
-/** How long two members avoid large messages after they have replaced a silent connection; see rpc/passage.ts. */
+/** How long two members avoid large messages after they have replaced a silent connection; see rpc/path-probe.ts. */
 export const BRIEF_FALLBACK = 2_250
 /** The largest value that is still sent when large packets are lost. Every IPv6 network carries 1,280 bytes. */
 export const MAX_SMALL_BYTES = 1_000

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
-import { GossipLinks } from '../../src/transport/gossipsub.js'
+import { GossipLinks } from '../../src/transport/gossip-links.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { fakeLog } from '../support/fake-log.js'
 import { FAR, NEAR } from '../support/rpc-pair.js'

@@ -1,7 +1,7 @@
 // Connects to the peers that multicast DNS has found.
 
 import { parsePeerId, peerIdIn } from '../../transport/addresses.js'
-import { DialOrder } from '../../rpc/dialler.js'
+import { DialOrder } from '../../rpc/dial-order.js'
 import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../../util/constants.js'
 import { Concurrency } from '../../util/limits.js'
 import { Timers } from '../../util/timers.js'

@@ -6,7 +6,7 @@ import {
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
-import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
+import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
 import { DIGEST, DONE, readTicket } from './message.js'
 import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
 import type { FrameBody, Message } from './message.js'
@@ -165,8 +165,7 @@ function writeRemoval (fields: FieldWriter, removal: Removal): void {
   if (!fitsOneFrame(removal)) {
     throw new RangeError(`expected 1 to ${MAX_BATCH_KEYS} keys in a removal, got ${removal.keys.length}`)
   }
-  fields.u16(removal.keys.length)
-  for (const key of removal.keys) fields.text(key)
+  writeKeys(fields, removal.keys)
 }
 
 /** @returns whether the list fits */

@@ -45,7 +45,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */
   readonly awaitsCatchUp?: true
   /**
-   * Whether the request or its answer may need large packets; see rpc/passage.ts. A removal has to arrive in any case.
+   * Whether the request or its answer may need large packets; see rpc/path-probe.ts. A removal has to arrive in any
+   * case.
    * @default no
    */
   mayBeLarge? (question: Question): boolean

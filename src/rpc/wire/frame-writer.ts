@@ -6,7 +6,7 @@ import {
 } from '../../util/constants.js'
 import {
   ASKS, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, VALUE_HEAD_BYTES,
-  ttlCode, writeTags
+  ttlCode, writeKeys, writeTags
 } from './frames.js'
 import { ByteBudget } from './byte-budget.js'
 import { FieldWriter } from './field-writer.js'
@@ -48,9 +48,8 @@ export class FrameWriter {
    * @param carrier - the trace that the request belongs to
    */
   get (id: number, ask: Ask, group: string, keys: readonly string[], carrier?: Carrier): void {
-    const fields = scratch.clear().u8(ASKS.indexOf(ask)).shortText(group).u16(keys.length)
-    for (const key of keys) fields.text(key)
-    const { bytes } = fields
+    writeKeys(scratch.clear().u8(ASKS.indexOf(ask)).shortText(group), keys)
+    const { bytes } = scratch
     if (keys.length > MAX_BATCH_KEYS || HEAD_BYTES + bytes.length > MAX_UNCUT_BYTES) {
       const half = keys.length >>> 1
       this.get(id, ask, group, keys.slice(0, half), carrier)

@@ -158,6 +158,12 @@ export function readKeys (fields: FieldReader): string[] {
   return keys
 }
 
+/** @throws RangeError when one is too long */
+export function writeKeys (fields: FieldWriter, keys: readonly string[]): void {
+  fields.u16(keys.length)
+  for (const key of keys) fields.text(key)
+}
+
 /** In place of an 8-bit count of tags: the count follows in 16 bits. */
 const LONG_COUNT = 255
 

@@ -1,23 +1,23 @@
 // Tables that are swapped with somebody who does not keep to the protocol, at either end.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import * as lp from 'it-length-prefixed'
 import { setImmediate } from 'node:timers/promises'
 import { lonelyNetwork } from '../../support/rpc-pair.js'
-import type { Network } from '../../../src/rpc/network.js'
-import { TableExchange } from '../../../src/rpc/member-news.js'
+import { TableExchange } from '../../../src/rpc/table-exchange.js'
 import { alive } from '../../support/records.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { must, triedLater } from '../target.js'
 import { NoDeadlines, RawStream } from '../raw-stream.js'
 import { IDS, aRecord, recordText } from './valid-records.js'
+import type { Network } from '../../../src/rpc/network.js'
 import type { Dialler } from '../../../src/rpc/dialler.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { Connection, StreamHandler } from '@libp2p/interface'
 import type { Random } from '../random.js'
 import type { Target } from '../target.js'
+import * as lp from 'it-length-prefixed'
 
 interface Input {
   /** Which end of ours they talk to: the one that asks, or the one that answers. */

@@ -2,7 +2,7 @@
 // stays present, and what it keeps stays within its bounds.
 
 import { MAX_INCARNATION, isPresent, parseRecord } from '../../../src/cluster/membership/member-record.js'
-import { NewsTopic } from '../../../src/rpc/member-news.js'
+import { NewsTopic } from '../../../src/rpc/news-topic.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { startMembership } from '../../support/one-membership.js'
 import { mutated } from '../mutate.js'

@@ -3,7 +3,7 @@
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../src/util/constants.js'
 import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../src/cluster/membership/member-record.js'
 import { memberAddresses, parsePeerId } from '../../../src/transport/addresses.js'
-import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
+import { decodeRecord, encodeRecord } from '../../../src/rpc/wire/record-codec.js'
 import { mutated } from '../mutate.js'
 import { must } from '../target.js'
 import { recordText } from './valid-records.js'

@@ -3,7 +3,7 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { MAX_MEMBERS } from '../../../src/util/constants.js'
-import { encodeRecord } from '../../../src/rpc/member-news.js'
+import { encodeRecord } from '../../../src/rpc/wire/record-codec.js'
 import { MIB } from '../frames.js'
 import { CLUSTER } from '../values.js'
 import type { GossipSub } from '@libp2p/gossipsub'

@@ -7,7 +7,7 @@ import { encodeGroups, tagOf } from '../../../src/cluster/group-terms.js'
 import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
 import { View } from '../../../src/cluster/view.js'
 import { MAX_RECORD_BYTES } from '../../../src/util/constants.js'
-import { decodeRecord, encodeRecord } from '../../../src/rpc/member-news.js'
+import { decodeRecord, encodeRecord } from '../../../src/rpc/wire/record-codec.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'
 import type { GroupTerms } from '../../../src/read/peers.js'
 

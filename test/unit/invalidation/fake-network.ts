@@ -48,7 +48,7 @@ export class FakeNetwork implements ClusterView, Others {
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
   holders (): ReadonlyMap<string, number> { return this.held }
-  asked (): Other[] { return [...this.strangers].map(id => this.peer(id)) }
+  asked (unless?: (id: string) => boolean): Other[] { return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id)) }
   endLeases (): void { this.done.push('revoke') }
 
   peer (id: string): Other {
@@ -61,7 +61,6 @@ export class FakeNetwork implements ClusterView, Others {
       isGone: this.gone.has(id),
       isLegacy: false,
       get: nobodyAsks,
-      ask: nobodyAsks,
       fetch: nobodyAsks,
       touch: nobodyAsks,
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,

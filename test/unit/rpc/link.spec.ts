@@ -16,7 +16,7 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
     return { stream: stream.stream, via: vias[streams.push(stream) - 1] }
   }
   const nothing = (): void => {}
-  const link = new Link(FAR, { timeout: 10_000, ways: { open }, clock, log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
+  const link = new Link(FAR, { timeout: 10_000, opener: { open }, clock, log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
   return { link, streams }
 }
 
@@ -30,7 +30,7 @@ describe('the stream to a peer', () => {
   it('is on the connection that the peer makes while a third member is being looked for', async () => {
     const { link, streams } = start('third', undefined)
     const opening = link.requester()
-    link.goStraight()
+    link.preferDirect()
     await opening
     expect([link.via, streams.map(({ status }) => status)]).to.deep.equal([undefined, ['aborted', 'open']])
   })
@@ -38,7 +38,7 @@ describe('the stream to a peer', () => {
   it('leads through the third member all the same if that connection is of no use', async () => {
     const { link, streams } = start('third', 'third')
     const opening = link.requester()
-    link.goStraight()
+    link.preferDirect()
     await opening
     expect([link.via, streams.map(({ status }) => status)]).to.deep.equal(['third', ['aborted', 'open']])
   })

@@ -229,7 +229,7 @@ describe('requests between two members', () => {
     expect(await answer).to.be.instanceOf(PeerUnreachableError).and.to.have.property('message').that.includes('no stream within')
     dial.resolve()
     await settled()
-    expect(pair.near.streams[0]?.[0].abortedWith?.message).to.equal('it was opened too late')
+    expect(pair.near.streams[0]?.[0].abortedWith?.message).to.equal('no stream within 10000 ms')
   })
 
   it('are not made once more at a peer that was given up', async () => {

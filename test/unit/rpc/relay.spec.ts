@@ -39,7 +39,7 @@ async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{ 
     return relay
   }
   const [asker] = await Promise.all([ASKER, MIDDLE, FAR].map(relayOf)) as [Relay]
-  return { clock, open: async () => await asker.open(MIDDLE, FAR.toString()) as unknown as FakeStream, accepted, opened }
+  return { clock, open: async () => await asker.open(MIDDLE.toString(), FAR.toString()) as unknown as FakeStream, accepted, opened }
 }
 
 const heardOn = (stream: FakeStream): string[] => {
@@ -89,7 +89,7 @@ describe('a stream through a member in the middle', () => {
 
   for (const [why, options, message] of [
     ['the member in the middle is not connected to the other one', { isConnected: false }, 'not connected to that member either'],
-    ['the other one does not let this one in', { isWelcome: false }, 'it is not let in there']
+    ['the other one does not let this one in', { isWelcome: false }, 'it is not admitted there']
   ] as const) {
     it(`is not there where ${why}`, async () => {
       const { open, accepted } = await start(options)

@@ -1,7 +1,7 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { LeanEncrypter, noiseCrypto, replaceDecoder } from '../../../src/transport/noise.js'
+import { LeanEncrypter, noiseCrypto, replaceDecoder } from '../../../src/transport/lean-encrypter.js'
 import { NoiseMessages } from '../../../src/transport/noise-messages.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultLogger } from '@libp2p/logger'

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import * as fc from 'fast-check'
 import { MAX_ADDRESSES, MAX_MEMBERS, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
 import { MemberTable, TOMBSTONE_TTL } from '../../../../src/cluster/membership/member-table.js'
 import { MAX_WEIGHT, MIN_WEIGHT, isPresent, parseRecord, supersedes } from '../../../../src/cluster/membership/member-record.js'
-import { decodeRecord, encodeRecord } from '../../../../src/rpc/member-news.js'
+import { decodeRecord, encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
 import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
+import * as fc from 'fast-check'
 
 const state = fc.constantFrom('alive', 'suspect', 'dead', 'left')
 const record: fc.Arbitrary<MemberRecord> = fc.record({

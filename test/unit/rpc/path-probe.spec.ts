@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Passage } from '../../../src/rpc/passage.js'
+import { PathProbe } from '../../../src/rpc/path-probe.js'
 import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
@@ -20,10 +20,12 @@ interface Situation {
   hearsay?: Hearsay
   /** The peer answers on its old connection only when it answers on a new one, which is after the handshake. */
   wasBusy?: boolean
+  /** Milliseconds of a fallback that the far end is asked for, in place of what a member asks for. */
+  asksFor?: number
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
-async function look ({ connects = true, losesLarge = false, hearsay = 'silent', wasBusy = false }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
+async function look ({ connects = true, losesLarge = false, hearsay = 'silent', wasBusy = false, asksFor }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
   let connections: Array<Connection & { name: string }> = []
@@ -41,7 +43,10 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
         for (const [i, end] of ends.entries()) {
           const send = end.send.bind(end)
           Object.assign(end, {
-            send: (data: Uint8Array) => (losesLarge && data.byteLength > 1_400) || send(data),
+            send: (data: Uint8Array) => {
+              if (asksFor !== undefined && data.byteLength === 5) new DataView(data.buffer, data.byteOffset).setUint32(1, asksFor)
+              return (losesLarge && data.byteLength > 1_400) || send(data)
+            },
             close: async () => { ends[1 - i]?.closeByPeer('remoteCloseWrite') }
           })
         }
@@ -54,7 +59,7 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
     return connection
   }
   const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, get isSilent () { return isSilent }, avoidLarge: (ms: number) => { avoids[at].push(ms) } }) as unknown as Peer
-  const passageOf = (at: 'near' | 'far', other: PeerId): Passage => new Passage({
+  const probeOf = (at: 'near' | 'far', other: PeerId): PathProbe => new PathProbe({
     protocol: '/passage/1.2.0',
     dialler: {
       connectionsTo: () => at === 'near' ? [...connections] : [],
@@ -69,10 +74,10 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
     clock,
     log: fakeLog()
   })
-  const [near, far] = [passageOf('near', FAR), passageOf('far', NEAR)]
+  const [near, far] = [probeOf('near', FAR), probeOf('far', NEAR)]
   await Promise.all([near.start(), far.start()])
   connect('old 1')
-  await Promise.all([near.look(peerOf('near', FAR)), clock.advance(250)])
+  await Promise.all([near.check(peerOf('near', FAR)), clock.advance(250)])
   await Promise.all([near.stop(), far.stop()])
   return { left: connections.map(({ name }) => name), avoids, lost }
 }
@@ -85,6 +90,10 @@ describe('a silent peer', () => {
   it('is reported, and both ends avoid large messages for a minute, when these are lost', async () => {
     const { left, avoids, lost } = await look({ losesLarge: true })
     expect([left, avoids.near.at(-1), avoids.far.at(-1), lost]).to.deep.equal([['new 1'], 60_000, 60_000, [FAR.toString()]])
+  })
+
+  it('avoids large messages for a minute at most, however long it is asked to', async () => {
+    expect((await look({ asksFor: 0xffffffff })).avoids.far).to.deep.equal([60_000])
   })
 
   it('is left to the membership when no new connection can be made', async () => {

@@ -1,4 +1,4 @@
-// Replaces a connection on which nothing arrives, although the member is well: a firewall has forgotten it, or the
+// Replaces a connection on which nothing arrives, although the member is healthy: a firewall has forgotten it, or the
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
 // 1. Reconnect. A member has been silent for a second: this node opens a new connection. If the member answers on
@@ -11,7 +11,7 @@ import { pause } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
 import { hangUp } from '../transport/yamux.js'
-import { cutOffAt, messagesOf, sendMessages } from './streams.js'
+import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
@@ -19,7 +19,7 @@ import type { Peer } from './peer.js'
 import type { Connection, Logger, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface PassageInit {
+export interface PathProbeInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
@@ -33,20 +33,20 @@ export interface PassageInit {
 /** Milliseconds in which a member that was only busy answers on its old connection as well. */
 const GRACE = 250
 /** Milliseconds for a new connection, and for an answer on it. */
-const PATIENCE = 1_000
+const PROBE_TIMEOUT = 1_000
 /** Milliseconds of a fallback when large packets are lost. If they still are then, the connection goes silent again. */
 const LONG_FALLBACK = 60_000
 /** How many silent members are dialled at a time. If all are silent, the fault is with this node or its network. */
-const MAX_LOOKING = 2
+const MAX_CHECKS = 2
 /** Fills even the largest packets, which have 9,000 bytes. */
 const LARGE = new Uint8Array(16 * 1024)
 const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 
-export class Passage {
-  readonly #init: PassageInit
-  readonly #looking = new Set<string>()
+export class PathProbe {
+  readonly #init: PathProbeInit
+  readonly #checking = new Set<string>()
 
-  constructor (init: PassageInit) {
+  constructor (init: PathProbeInit) {
     this.#init = init
   }
 
@@ -59,16 +59,16 @@ export class Passage {
   }
 
   /** Called when a member does not answer on a direct connection. Never rejects. */
-  async look (peer: Peer): Promise<void> {
+  async check (peer: Peer): Promise<void> {
     const { dialler, log, onLargeLost } = this.#init
-    if (this.#looking.has(peer.id) || this.#looking.size >= MAX_LOOKING) return
-    this.#looking.add(peer.id)
+    if (this.#checking.has(peer.id) || this.#checking.size >= MAX_CHECKS) return
+    this.#checking.add(peer.id)
     try {
       const fresh = await this.#reconnect(peer)
       if (fresh === undefined) return
-      const trial = await dialler.connectAnew(peer.peerId, PATIENCE)
+      const trial = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT)
       const isEchoed = await this.#echo(trial, LARGE).then(() => true, () => false)
-      end([trial])
+      hangUpAll([trial])
       if (isEchoed) return
       onLargeLost(peer.id)
       // if both ends have reconnected, the other one may have ended `fresh`
@@ -76,7 +76,7 @@ export class Passage {
     } catch (err) {
       log('the connection to %s could not be replaced - %e', peer.id, err)
     } finally {
-      this.#looking.delete(peer.id)
+      this.#checking.delete(peer.id)
     }
   }
 
@@ -84,19 +84,19 @@ export class Passage {
   async #reconnect (peer: Peer): Promise<Connection | undefined> {
     const { dialler, network, clock } = this.#init
     const old = dialler.connectionsTo(peer.peerId)
-    const fresh = await dialler.connectAnew(peer.peerId, PATIENCE).catch(async (err: unknown) => {
-      if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) end(old)
+    const fresh = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT).catch(async (err: unknown) => {
+      if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) hangUpAll(old)
       throw err
     })
     // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
     const isEchoed = await this.#echo(fresh, new Uint8Array(1)).then(() => true, () => false)
     await pause(clock, GRACE)
     if (!isEchoed || !peer.isSilent) {
-      if (dialler.connectionsTo(peer.peerId).length > 1) end([fresh])
+      if (dialler.connectionsTo(peer.peerId).length > 1) hangUpAll([fresh])
       return undefined
     }
     await this.#fallBack(peer, fresh, BRIEF_FALLBACK)
-    end(old)
+    hangUpAll(old)
     return fresh
   }
 
@@ -110,9 +110,9 @@ export class Passage {
 
   /** Rejects unless the peer echoes the message in time. */
   async #echo (connection: Connection, message: Uint8Array): Promise<void> {
-    const signal = AbortSignal.timeout(PATIENCE)
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT)
     const stream = await connection.newStream(this.#init.protocol, { signal })
-    await cutOffAt(stream, signal, async () => {
+    await abortOnFailure(stream, signal, async () => {
       const answers = messagesOf(stream, LIMITS)
       await sendMessages(stream, [message])
       await answers.next()
@@ -123,9 +123,12 @@ export class Passage {
   readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
     const { network, log } = this.#init
     try {
-      await cutOffAt(stream, AbortSignal.timeout(PATIENCE), async () => {
+      await abortOnFailure(stream, AbortSignal.timeout(PROBE_TIMEOUT), async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
-          if (message.byteLength === 4) network.peer(remotePeer).avoidLarge(message.getUint32(0))
+          // no member asks for longer
+          if (message.byteLength === 4) {
+            network.peer(remotePeer).avoidLarge(Math.min(message.getUint32(0), LONG_FALLBACK))
+          }
           await sendMessages(stream, [message.subarray()])
         }
         await stream.close()
@@ -136,6 +139,6 @@ export class Passage {
   }
 }
 
-function end (connections: readonly Connection[]): void {
+function hangUpAll (connections: readonly Connection[]): void {
   for (const connection of connections) hangUp(connection, new ConnectionLostError('it is silent, or not needed'))
 }

@@ -1,25 +1,25 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { isRefusal } from '../../../src/transport/error-texts.js'
-import { Ways } from '../../../src/rpc/ways.js'
+import { StreamOpener } from '../../../src/rpc/stream-opener.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
 import type { Hearsay } from '../../../src/cluster/membership/context.js'
 import type { Dialler } from '../../../src/rpc/dialler.js'
-import type { Way } from '../../../src/rpc/ways.js'
+import type { Route } from '../../../src/rpc/stream-opener.js'
 import type { Stream } from '@libp2p/interface'
 
 const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
 
 /** @param heardBy - members that hear the peer @param hearsay - what the others say @param leads - whether the first ones lead streams on */
-function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Way>, apart: string[], straight: () => number } {
+function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
   const clock = new FakeClock()
   const apart: string[] = []
-  let straight = 0
-  const ways = new Ways({
+  let directs = 0
+  const opener = new StreamOpener({
     protocols: ['/rpc/1.1.0'],
     dialler: { openStream: direct, get isCrowded () { return isCrowded() } },
     reach: {
@@ -31,11 +31,10 @@ function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent
       }
     },
     relay: { open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol')) },
-    peerId: () => FAR,
     clock,
     log: fakeLog()
   })
-  return { clock, apart, straight: () => straight, open: () => ways.open(FAR, 5_000, () => { straight++ }) }
+  return { clock, apart, directs: () => directs, open: () => opener.open(FAR, 5_000, () => { directs++ }) }
 }
 
 describe('the way to a peer', () => {
@@ -75,7 +74,7 @@ describe('the way to a peer', () => {
     it(`opens no stream on a connection that comes when ${heardBy.length === 0 ? 'nobody waits any more' : 'another member leads to the peer'}`, async () => {
       const connected = Promise.withResolvers<void>()
       let streams = 0
-      const { clock, open, apart, straight } = start(async (_peer, _protocols, options) => {
+      const { clock, open, apart, directs } = start(async (_peer, _protocols, options) => {
         await connected.promise
         options?.onConnected?.()
         streams++
@@ -86,20 +85,20 @@ describe('the way to a peer', () => {
       connected.resolve()
       await opening
       await settled()
-      expect([streams, apart, straight()]).to.deep.equal([0, [], heardBy.length])
+      expect([streams, apart, directs()]).to.deep.equal([0, [], heardBy.length])
     })
   }
 
-  it('is straight again when the connection works after all', async () => {
+  it('is direct again when the connection works after all', async () => {
     const late = Promise.withResolvers<Stream>()
-    const { clock, open, straight } = start(() => late.promise, { heardBy: ['b'] })
+    const { clock, open, directs } = start(() => late.promise, { heardBy: ['b'] })
     const opening = open()
     await clock.advance(500)
     await opening
     const stream = new FakeStream()
     late.resolve(stream.stream)
     await settled()
-    expect([straight(), stream.status]).to.deep.equal([1, 'aborted'])
+    expect([directs(), stream.status]).to.deep.equal([1, 'aborted'])
   })
 
   it('ends at a host that refuses only if no other member hears the peer: else it is no dead process', async () => {

@@ -1,109 +1,18 @@
-// What members tell each other of the members: news to all of them, and whole tables between two.
-//
-// News travel by gossipsub: one topic per cluster, each message one member record.
+// Two members swap their member tables over a stream of its own: the asker sends its records, its
+// own first, and closes; the answerer takes them in, and only then sends its own.
 
-import {
-  MAX_RECORD_BYTES,
-  PROTOCOL_VERSION,
-  CONNECT_TIMEOUT,
-  MAX_MEMBERS,
-  MAX_TABLE_STREAMS
-} from '../util/constants.js'
-import { parseRecord } from '../cluster/membership/member-record.js'
-import { isPeerIdText } from '../transport/addresses.js'
+import { CONNECT_TIMEOUT, MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
 import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
 import { untilAborted } from '../util/abort-signal.js'
-import { cutOffAt, messagesOf, sendMessages } from './streams.js'
+import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
+import { decodeRecord, encodeRecord } from './wire/record-codec.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
-import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-export interface NewsTopicInit {
-  pubsub: GossipSub
-  topic: string
-  /** @param author - the peer that signed the news, whoever passed it on */
-  onNews: (author: string, news: MemberRecord) => void
-  log: Logger
-}
-
-export class NewsTopic {
-  readonly #init: NewsTopicInit
-
-  constructor (init: NewsTopicInit) {
-    this.#init = init
-  }
-
-  start (): void {
-    this.#init.pubsub.addEventListener('gossipsub:message', this.#onMessage)
-    this.#init.pubsub.subscribe(this.#init.topic)
-  }
-
-  stop (): void {
-    this.#init.pubsub.removeEventListener('gossipsub:message', this.#onMessage)
-    this.#init.pubsub.unsubscribe(this.#init.topic)
-  }
-
-  /** Best effort: tables are exchanged as well. */
-  publish (news: MemberRecord): void {
-    const { pubsub, topic, log } = this.#init
-    pubsub.publish(topic, encodeRecord(news)).catch((err: unknown) => {
-      // nobody listens yet, or the node is stopping
-      log('could not publish news - %e', err)
-    })
-  }
-
-  readonly #onMessage = (event: CustomEvent<GossipsubMessage>): void => {
-    const { msg } = event.detail
-    if (msg.topic !== this.#init.topic) return
-    const news = decodeRecord(msg.data)
-    if (news === undefined || msg.type !== 'signed') {
-      this.#init.log.error('ignoring a message on %s that is no signed member record', msg.topic)
-      return
-    }
-    this.#init.onNews(msg.from.toString(), news)
-  }
-}
-
-export function newsTopicOf (cluster: string): string {
-  return `/groupcache/${encodeURIComponent(cluster)}/news/${PROTOCOL_VERSION}`
-}
-
-/** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */
-export function encodeRecord (record: MemberRecord): Uint8Array {
-  const bytes = Buffer.from(JSON.stringify(record))
-  return bytes.byteLength > MAX_RECORD_BYTES && record.groups !== undefined
-    ? Buffer.from(JSON.stringify({ ...record, groups: undefined }))
-    : bytes
-}
-
-const UTF8 = new TextDecoder()
-/**
- * Re-encoding makes a record at most this many times longer: an invalid UTF-8 byte becomes three, and `1e15` sixteen
- * digits.
- */
-const MOST_GROWTH = 4
-
-/** @returns undefined for bytes that are no member record */
-export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
-  if (bytes.byteLength > MAX_RECORD_BYTES) return undefined
-  try {
-    const record = parseRecord(JSON.parse(UTF8.decode(bytes)))
-    if (record === undefined || !isPeerIdText(record.id)) return undefined
-    // this node passes the record on, and re-encoded it may exceed the limit
-    return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES
-      ? undefined
-      : record
-  } catch {
-    return undefined
-  }
-}
-
-// Two members swap their member tables over a stream of its own: the asker sends its records, its
-// own first, and closes; the answerer takes them in, and only then sends its own.
 /** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024
 
@@ -166,7 +75,7 @@ export class TableExchange {
     const onSilence = (): void => { this.#init.dialler.abortConnectionOf(stream, peer, silence.reason as Error) }
     silence.addEventListener('abort', onSilence, { once: true })
     try {
-      return await cutOffAt(stream, silence, async () => {
+      return await abortOnFailure(stream, silence, async () => {
         const answer = recordsOf(stream)
         await this.#sendRecords(stream)
         const records = await readRecords(answer, peer)
@@ -191,7 +100,7 @@ export class TableExchange {
     const { network, log, beforeTelling, onRecords } = this.#init
     const peer = connection.remotePeer
     try {
-      await cutOffAt(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {
+      await abortOnFailure(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {
         const records = await readRecords(recordsOf(stream), peer)
         await beforeTelling(peer)
         onRecords(peer, records)
@@ -199,12 +108,7 @@ export class TableExchange {
       })
     } catch (err) {
       network.peer(peer).logViolation(err)
-      // a stream that was closed ends its source with an event, not an error
-      log(
-        'table exchange with %p failed - %e',
-        peer,
-        err instanceof Error ? err : new ConnectionLostError('the peer closed the stream')
-      )
+      log('table exchange with %p failed - %e', peer, err)
     }
   }
 }

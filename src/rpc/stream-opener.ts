@@ -1,0 +1,130 @@
+// Opens a stream to a peer: on a direct connection, or through a third member that reaches both.
+
+import { within } from '../util/clock.js'
+import { messageOf } from '../api/errors.js'
+import { Concurrency } from '../util/limits.js'
+import { isRefusal } from '../transport/error-texts.js'
+import type { Clock } from '../util/clock.js'
+import type { Reach } from '../cluster/membership/reach.js'
+import type { Hearsay } from '../cluster/membership/context.js'
+import type { Dialler } from './dialler.js'
+import type { Relay } from './relay.js'
+import type { Logger, PeerId, Stream } from '@libp2p/interface'
+
+export interface StreamOpenerInit {
+  /** See {@link NetworkInit.protocols}. */
+  protocols: string[]
+  dialler: Pick<Dialler, 'openStream' | 'isCrowded'>
+  reach: Pick<Reach, 'way' | 'hearers' | 'noteApart'>
+  /** Undefined = this node uses no relays. */
+  relay: Pick<Relay, 'open'> | undefined
+  clock: Clock
+  log: Logger
+}
+
+/** A stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
+export interface Route { readonly stream: Stream, readonly via?: string | undefined }
+
+/** Milliseconds after which this node also looks for a relay. A handshake takes less, unless both sides are busy. */
+const RELAY_AFTER = 500
+/**
+ * How many searches for a relay may run at once only because a dial is slow: when many members start on one machine,
+ * all dials are slow.
+ */
+const MAX_SEARCHES = 2
+/** Names of errors that no relay helps with: the peer was reached, or is not meant to be. */
+const FINAL = new Set([
+  'UnsupportedProtocolError',
+  'HandshakeRefusedError',
+  'PeerUnreachableError',
+  'NotStartedError',
+  'TooLateError'
+])
+
+/** Why no relay was found, by what the other members say of the peer. */
+const NO_RELAY: Readonly<Record<Hearsay, string>> = {
+  heard: 'others hear it',
+  silent: 'nobody else hears it',
+  unknown: 'not all others say whether they hear it'
+}
+
+export class StreamOpener {
+  readonly #init: StreamOpenerInit
+  readonly #searches = new Concurrency(MAX_SEARCHES)
+
+  constructor (init: StreamOpenerInit) {
+    this.#init = init
+  }
+
+  /**
+   * Opens a stream directly or through a relay, whichever succeeds first. An error says that the peer's host refuses
+   * only if no other member hears the peer.
+   *
+   * @param onDirect - called when a relay was taken, and the direct connection, which is better, turns out to work
+   * after all
+   */
+  async open (peer: PeerId, timeout: number, onDirect: () => void): Promise<Route> {
+    const { dialler, protocols, reach, clock } = this.#init
+    const id = peer.toString()
+    const search = { isOver: false }
+    const wantedUntil = clock.now() + 2 * timeout
+    // 1. the dial waits for its turn; 2. one stream after the other is given up, or relayed; 3. all of them open at
+    //    once, and the peer refuses this node for that
+    const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
+    const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Route => ({ stream }))
+    let isSlow = false
+    if (reach.way(id) === undefined) {
+      const isFinal = direct.then(() => true, (err: unknown) => FINAL.has((err as Error).name))
+      // a crowded process keeps waiting: its search for a relay would ask all members, and have each of them dial
+      do {
+        const outcome = await within(clock, RELAY_AFTER, isFinal, () => undefined)
+        if (outcome === true) return direct
+        if (outcome === false) break
+        isSlow = true
+      } while (dialler.isCrowded)
+    }
+    const relayed = isSlow ? this.#searches.run(() => this.#viaRelay(id, search)) : this.#viaRelay(id, search)
+    try {
+      const route = await Promise.any([direct, relayed])
+      const { via } = route
+      search.isOver = true
+      // the slower route is not needed, but shows whether the direct connection works
+      void (via === undefined ? relayed : direct).then(({ stream }) => {
+        stream.abort(new Error('another route was faster'))
+        if (via !== undefined) onDirect()
+      }, (err: unknown) => {
+        if (err instanceof TooLateError) onDirect()
+        else if (via !== undefined) reach.noteApart(id, via)
+      })
+      return route
+    } catch (err) {
+      const [failure, { message }] = (err as AggregateError).errors as [unknown, Error]
+      if (!isRefusal(failure) || message === NO_RELAY.silent) throw failure
+      // no `cause`: a refusal in it would make the peer count as gone
+      throw new Error(`${messageOf(failure)}, but ${message}`)
+    }
+  }
+
+  /** Opens a stream through the first member that reaches the peer and relays streams. @throws one of NO_RELAY */
+  async #viaRelay (id: string, search: { readonly isOver: boolean }): Promise<Route> {
+    const { reach, relay, log } = this.#init
+    const hearers = reach.hearers(id)
+    let isHeard = false
+    while (!search.isOver) {
+      const next = await hearers.next()
+      if (next.done === true) throw new Error(NO_RELAY[isHeard ? 'heard' : next.value])
+      isHeard = true
+      try {
+        if (relay !== undefined) return { stream: await relay.open(next.value, id), via: next.value }
+      } catch (err) {
+        log('%s does not relay to %s - %e', next.value, id, err)
+      }
+    }
+    throw new Error(NO_RELAY.unknown)
+  }
+}
+
+class TooLateError extends Error {
+  override name = 'TooLateError'
+  override message = 'the connection came when nobody waited for the stream any more'
+}
