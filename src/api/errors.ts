@@ -1,4 +1,4 @@
-// Every error of this library's own. Flat classes, told apart by `name`; the cause is kept and the data are fields.
+// The errors of this library. Flat classes, distinguished by `name`; the cause is kept, and the data are fields.
 // Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
 // AbortError.
 
@@ -9,8 +9,15 @@ export interface KeyErrorInit {
   group: string
   key: string
   cause?: unknown
-  /** The member it happened at; absent = this one. */
+  /** The member at which it happened; absent = this one. */
   peerId?: PeerId | undefined
+  /** How the message names that member. @default its peer id */
+  displayName?: string | undefined
+}
+
+/** Names a key in a message. */
+function keyOf ({ group, key }: KeyErrorInit): string {
+  return `${show(key)} of group ${show(group)}`
 }
 
 function causeOf (init: { cause?: unknown }): ErrorOptions | undefined {
@@ -28,11 +35,11 @@ export function messageOf (thrown: unknown): string {
         : thrown
     )
   } catch {
-    return 'something was thrown that has no text'
+    return 'a value was thrown that cannot be converted to a string'
   }
 }
 
-/** How a wrong value is shown in a message: its type, and its text where that is short. */
+/** How a wrong value is shown in a message: its type, and its text if that is short. */
 export function show (value: unknown): string {
   if (typeof value === 'string') {
     return value.length > 60 ? `a string of ${value.length} characters` : JSON.stringify(value)
@@ -47,7 +54,7 @@ export function notStarted (): Error {
   return new NotStartedError('the node is not started, or was stopped')
 }
 
-/** How a warning of Node is labelled. Node prints `detail` below the message: the manual is in the package. */
+/** The labels of a Node.js warning. Node.js prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {
   return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
 }
@@ -102,7 +109,7 @@ export class LoadError extends Error {
   override name = 'LoadError'
   readonly group: string
   readonly key: string
-  /** The member it ran at; undefined = this one. */
+  /** The member at which it ran; undefined = this one. */
   readonly peerId: PeerId | undefined
   /** Why the members that were asked earlier gave no value, if any were asked. */
   earlier: Error | undefined
@@ -116,12 +123,12 @@ export class LoadError extends Error {
   declare readonly output?: object
 
   constructor (init: KeyErrorInit & { reason?: string }) {
-    const where = init.peerId === undefined ? '' : ` at ${init.peerId.toString()}`
+    const where = init.peerId === undefined ? '' : ` at ${init.displayName ?? init.peerId.toString()}`
     const http = httpFieldsOf(init.cause)
     super(
       isClientError(http)
         ? messageOf(init.cause)
-        : `loading ${show(init.key)} of group ${show(init.group)} failed${where}: ${init.reason ?? messageOf(init.cause)}`,
+        : `loading ${keyOf(init)} failed${where}: ${init.reason ?? messageOf(init.cause)}`,
       causeOf(init)
     )
     this.group = init.group
@@ -137,23 +144,22 @@ function isClientError ({ statusCode = 0 }: HttpFields): boolean {
   return statusCode >= 400 && statusCode < 500
 }
 
-/** Loaders wait for each other in a circle. The cause of the LoadErrors of all of them. */
+/** Loaders wait for each other in a cycle. The cause of the LoadErrors of all of them. */
 export class LoadCircleError extends Error {
   override name = 'LoadCircleError'
   /** The keys, by group, in the order in which they wait; the first one is the last one as well. */
   readonly circle: ReadonlyArray<{ readonly group: string, readonly key: string }>
 
   constructor (circle: ReadonlyArray<{ readonly group: string; readonly key: string }>) {
-    super(
-      `loaders wait for each other in a circle: ${circle.map(({ group, key }) => `${show(key)} of ${show(group)}`).join(' → ')}`
-    )
+    const keys = circle.map(({ group, key }) => `${show(key)} of ${show(group)}`)
+    super(`loaders wait for each other in a cycle: ${keys.join(' → ')}`)
     this.circle = circle.map(({ group, key }) => ({ group, key }))
   }
 }
 
 /**
- * Whether a load failed because loaders wait for each other in a circle. A load elsewhere would run into the same
- * circle.
+ * Whether a load failed because loaders wait for each other in a cycle. A load elsewhere would run into the same
+ * cycle.
  */
 export function isCircular (err: unknown): boolean {
   let cause = err
@@ -170,12 +176,12 @@ export class CodecError extends Error {
   override name = 'CodecError'
   readonly group: string
   readonly key: string
-  /** The member it happened at; undefined = this one. */
+  /** The member at which it happened; undefined = this one. */
   readonly peerId: PeerId | undefined
 
   constructor (init: KeyErrorInit & { action: 'encode' | 'decode' }) {
     super(
-      `cannot ${init.action} the value of ${show(init.key)} of group ${show(init.group)}: ${messageOf(init.cause)}`,
+      `cannot ${init.action} the value of ${keyOf(init)}: ${messageOf(init.cause)}`,
       causeOf(init)
     )
     this.group = init.group
@@ -184,12 +190,12 @@ export class CodecError extends Error {
   }
 }
 
-/** A value is larger, encoded, than a group takes. */
+/** A value is larger, when encoded, than the group allows. */
 export class ValueTooLargeError extends Error {
   override name = 'ValueTooLargeError'
   readonly group: string
   readonly key: string
-  /** The member it happened at; undefined = this one. */
+  /** The member at which it happened; undefined = this one. */
   readonly peerId: PeerId | undefined
   readonly bytes: number
   /** The group's `maxValueBytes` where it was loaded. */
@@ -197,7 +203,7 @@ export class ValueTooLargeError extends Error {
 
   constructor (init: KeyErrorInit & { bytes: number; limit: number }) {
     super(
-      `the value of ${show(init.key)} of group ${show(init.group)} has ${init.bytes} bytes, the limit is ${init.limit}`
+      `the value of ${keyOf(init)} has ${init.bytes} bytes, the limit is ${init.limit}`
     )
     this.group = init.group
     this.key = init.key
@@ -213,14 +219,14 @@ export function isLoadFailure (err: unknown): err is Error {
 }
 
 /** The 4xx codes that say nothing about the key: the same request may succeed later, or elsewhere. */
-const PASSING = [408, 425, 429]
+const TRANSIENT = [408, 425, 429]
 
 /**
  * Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member
  * would get the same answer.
  */
 export function isAnswer (err: unknown): boolean {
-  return err instanceof LoadError && isClientError(err) && !PASSING.includes(err.statusCode as number)
+  return err instanceof LoadError && isClientError(err) && !TRANSIENT.includes(err.statusCode as number)
 }
 
 /** A member was asked for a group that it does not have (a rolling deploy, most often). */
@@ -243,13 +249,14 @@ export class DuplicateGroupError extends Error {
 
   constructor (group: string) {
     super(
-      `group ${show(group)} exists already on this node: ask for it by its name alone, without options, or give it others by \`replace: true\``
+      `group ${show(group)} already exists on this node: get it by its name alone, without options, ` +
+        'or change its options with `replace: true`'
     )
     this.group = group
   }
 }
 
-/** The owner of a key could not be reached, and nobody took its place in time; `cause` is the last failure. */
+/** The owner of a key could not be reached, and no other member took over in time; `cause` is the last failure. */
 export class OwnerUnreachableError extends Error {
   override name = 'OwnerUnreachableError'
   readonly group: string
@@ -259,7 +266,8 @@ export class OwnerUnreachableError extends Error {
 
   constructor (init: KeyErrorInit & { peerId: PeerId }) {
     super(
-      `the owner of ${show(init.key)} of group ${show(init.group)}, ${init.peerId.toString()}, could not be reached: ${messageOf(init.cause)}`,
+      `the owner of ${keyOf(init)}, ${init.displayName ?? init.peerId.toString()}, could not be reached: ` +
+        messageOf(init.cause),
       causeOf(init)
     )
     this.group = init.group
@@ -279,16 +287,14 @@ export class InvalidationIncompleteError extends Error {
   readonly members: readonly PeerId[]
 
   constructor (init: { group: string; members: readonly PeerId[]; cause?: unknown }) {
-    super(
-      `a removal in group ${show(init.group)} did not reach ${init.members.join(', ') || 'any store'}: ${messageOf(init.cause)}`,
-      causeOf(init)
-    )
+    const members = init.members.join(', ') || 'any store'
+    super(`a removal in group ${show(init.group)} did not reach ${members}: ${messageOf(init.cause)}`, causeOf(init))
     this.group = init.group
     this.members = init.members
   }
 }
 
-/** A peer could not be connected to, or is no member of this cluster. The ring is unchanged. */
+/** A peer could not be connected to, or is not a member of this cluster. The ring is unchanged. */
 export class PeerUnreachableError extends Error {
   override name = 'PeerUnreachableError'
   readonly peer: string
@@ -303,7 +309,7 @@ export class PeerUnreachableError extends Error {
 }
 
 /**
- * A peer and this node do not let each other in: their secrets or their clusters differ, or this node's
+ * A peer and this node refuse each other: their secrets or their clusters differ, or this node's
  * `allow` does not list it; `cause` is what libp2p said. The ring is unchanged.
  */
 export class HandshakeRefusedError extends Error {
@@ -326,10 +332,8 @@ export class ListenError extends Error {
   readonly reasons: ReadonlyArray<{ address: string, reason: string }>
 
   constructor (reasons: ReadonlyArray<{ address: string; reason: string }>, cause: Error) {
-    super(
-      `cannot listen at ${reasons.length === 0 ? `any address: ${cause.message}` : reasons.map(({ address, reason }) => `${address}: ${reason}`).join('; ')}`,
-      { cause }
-    )
+    const failed = reasons.map(({ address, reason }) => `${address}: ${reason}`).join('; ')
+    super(`cannot listen at ${failed || `any address: ${cause.message}`}`, { cause })
     this.reasons = reasons
   }
 }
@@ -339,7 +343,7 @@ export class OverloadedError extends Error {
   override name = 'OverloadedError'
 }
 
-/** A peer sent bytes that are not of the protocol; its stream was cut. */
+/** A peer sent bytes that violate the protocol; its stream was closed. */
 export class ProtocolViolationError extends Error {
   override name = 'ProtocolViolationError'
 }
@@ -359,7 +363,8 @@ export class NameTakenError extends Error {
 
   constructor ({ name, peerId }: { name: string; peerId: PeerId }) {
     super(
-      `the name ${show(name)} is taken by ${peerId.toString()}, which is older and answers: give each process a \`name\` of its own. This one owns no keys.`
+      `the name ${show(name)} is taken by ${peerId.toString()}, which is older and still running: ` +
+        'give each process its own `name`. This one owns no keys.'
     )
     this.taken = name
     this.peerId = peerId

@@ -128,9 +128,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       groups,
       observer: monitor.metrics,
       warn: deduplicated(monitor.log.warn),
-      figures: question => monitor.figures.tell(question),
-      onDay: day => { monitor.figures.day.take(day) },
-      onDismiss: member => { monitor.figures.events.note('dismiss', member) },
+      figures: question => monitor.figures.report(question),
+      onDay: day => { monitor.figures.day.merge(day) },
+      onDismiss: member => { monitor.figures.events.record('dismiss', member) },
       mayJoin,
       onMember: (kind, member) => {
         const id = member.peerId.toString()
@@ -329,7 +329,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** Records where this member's HTTP server listens, so that the pages of other members can show it. */
   openDoor (address: string): void {
-    this.#monitor.figures.door = address
+    this.#monitor.figures.httpAddress = address
     this.#monitor.figures.events.count++
   }
 

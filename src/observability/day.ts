@@ -6,8 +6,9 @@ import { NOTHING } from './rates.js'
 import type { Rates } from './rates.js'
 
 const MINUTES = 24 * 60
+const ADDITIVE = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
 /** The numbers stored for each minute, in this order. */
-const COLUMNS = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
+const COLUMNS = [...ADDITIVE, 'median', 'p99'] as const
 const ROW = 2 * COLUMNS.length
 const MAX_DAY_BYTES = MINUTES * ROW
 /**
@@ -21,55 +22,42 @@ export class Day {
   /** The oldest minute first. */
   bytes: Uint8Array = new Uint8Array()
 
-  /** Notes the minute that has just passed. */
+  /** Records the minute that has just passed. */
   add (rates: Rates): void {
     this.bytes = Buffer.concat([
       this.bytes.subarray(Math.max(0, this.bytes.length + ROW - MAX_DAY_BYTES)),
-      written([rates])
+      encode([rates])
     ])
   }
 
   /** Adds the day of a member that leaves; this member reports both from now on. */
-  take (other: Uint8Array): void {
-    this.bytes = written(sumOf([this.bytes, other.subarray(-MAX_DAY_BYTES)]))
+  merge (other: Uint8Array): void {
+    this.bytes = encode(sumOf([this.bytes, other.subarray(-MAX_DAY_BYTES)]))
   }
 }
 
 /** Adds up the days of several members, aligned at the latest minute. undefined = that minute is not known. */
 export function sumOf (days: readonly Uint8Array[]): Array<Rates | undefined> {
-  const all = days.map(read)
-  const length = Math.max(0, ...all.map(({ length }) => length))
-  return Array.from({ length }, (_, i) =>
-    all
-      .flatMap(day => day[day.length - length + i] ?? [])
-      .reduce<Rates | undefined>((sum, rates) => (sum === undefined ? rates : together(sum, rates)), undefined)
-  )
-}
-
-/**
- * Adds up two members' rates. Percentiles cannot be added, so the median is their mean weighted by gets, and p99 is the
- * larger one.
- */
-function together (a: Rates, b: Rates): Rates {
-  const gets = a.gets + b.gets
-  return {
-    gets,
-    hits: a.hits + b.hits,
-    loads: a.loads + b.loads,
-    loadErrors: a.loadErrors + b.loadErrors,
-    peerErrors: a.peerErrors + b.peerErrors,
-    cached: a.cached + b.cached,
-    median:
-      a.median === null || b.median === null
-        ? (a.median ?? b.median)
-        : gets === 0
-          ? 0
-          : (a.median * a.gets + b.median * b.gets) / gets,
-    p99: a.p99 === null || b.p99 === null ? a.p99 ?? b.p99 : Math.max(a.p99, b.p99)
+  const sums: Array<Rates | undefined> = []
+  for (const day of days) {
+    for (const [ago, rates] of decode(day).reverse().entries()) sums[ago] = add(sums[ago], rates)
   }
+  return sums.reverse()
 }
 
-function written (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
+/** Percentiles cannot be added, so the median of a sum is the mean weighted by gets, and p99 is the larger one. */
+function add (a: Rates | undefined, b: Rates | undefined): Rates | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  const sum = { ...a, median: a.median ?? b.median, p99: a.p99 ?? b.p99 }
+  for (const name of ADDITIVE) sum[name] += b[name]
+  if (a.median !== null && b.median !== null) {
+    sum.median = sum.gets === 0 ? 0 : (a.median * a.gets + b.median * b.gets) / sum.gets
+  }
+  if (a.p99 !== null && b.p99 !== null) sum.p99 = Math.max(a.p99, b.p99)
+  return sum
+}
+
+function encode (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
   const kept = minutes.slice(-MINUTES)
   const bytes = Buffer.alloc(kept.length * ROW)
   for (const [i, rates] of kept.entries()) {
@@ -78,7 +66,7 @@ function written (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
   return bytes
 }
 
-function read (day: Uint8Array): Array<Rates | undefined> {
+function decode (day: Uint8Array): Array<Rates | undefined> {
   const bytes = Buffer.from(day.buffer, day.byteOffset, day.byteLength)
   return Array.from({ length: Math.floor(bytes.length / ROW) }, (_, i) => {
     const numbers = COLUMNS.map((name, j) => [name, numberOf(bytes.readUInt16BE(i * ROW + 2 * j))] as const)

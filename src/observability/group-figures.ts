@@ -2,7 +2,8 @@
 
 import { ageOfOwned, tierOf } from '../read/locate.js'
 import { beginningsOf } from './usage/key-prefixes.js'
-import { shownKey } from './usage/usage.js'
+import { shownKey } from './usage/hot-keys.js'
+import type { GroupStats } from '../api/types/group.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { GroupFigures, GroupHoldings, HeldKey, RecentCounts } from '../rpc/wire/figures.js'
 
@@ -13,7 +14,7 @@ const MAX_LARGEST = 3
 const MAX_PREFIXES = 5
 const SURVEYED = 1_000
 
-export function figuresOf (group: CacheGroup<unknown>): Omit<GroupFigures, keyof RecentCounts> {
+export function figuresOf (group: CacheGroup<unknown>): GroupStats & Omit<GroupFigures, keyof RecentCounts> {
   const { times, times: { outage } } = group
   const now = group.clock.now()
   return {

@@ -1,9 +1,9 @@
-// Remembers which members came, left and died, as this one saw it, and who is still missing. Members tell each other,
-// so that also the page of a member that has just started says what happened before.
+// Records which members joined, left and died, as this one saw it, and which are still missing. Members report this to
+// each other, so that even the page of a member that has just started shows what happened before.
 //
-// A dead member is missing until another member takes its place on the ring, or a new place. A newcomer of weight 0 may
-// be waiting for a place (see transfer/succession.ts), or be a script that only asks. Only time tells which, so each
-// one that comes after a death stands in for the dead member for a while.
+// A dead member is missing until another member takes its ring position, or a new one. A new member of weight 0 may be
+// waiting for a position (see transfer/), or be a client-only script. Only time tells which, so each one that joins
+// after a death counts as the dead member's replacement for a while.
 
 import type { Clock } from '../util/clock.js'
 import type { MemberEvent } from '../rpc/wire/figures.js'
@@ -15,18 +15,18 @@ const MAX_MISSING = 100
  * Members found within this many milliseconds of this member's start are not recorded as joining, unless an event was
  * recorded before: they were there already.
  */
-const FINDING = 10_000
-/** Milliseconds after which a newcomer has a place, unless it only asks. */
-const PLACED_WITHIN = 90_000
+const DISCOVERY_TIME = 10_000
+/** Milliseconds after which a new member has a ring position, unless it is client-only. */
+const POSITIONED_WITHIN = 90_000
 /** Milliseconds that a member's replacement may be there before its death is known here. */
 const NOTICED_WITHIN = 15_000
 
-interface NotedMember { readonly name: string, readonly displayName: string, readonly id: string, readonly at: number }
-interface Dead extends NotedMember { readonly place: string, readonly hadKeys: boolean }
-/** `at` is when it joined, or took its place. */
-interface Newcomer { readonly at: number, readonly hasPlace: boolean }
+interface SeenMember { readonly name: string, readonly displayName: string, readonly id: string, readonly at: number }
+interface Dead extends SeenMember { readonly position: string, readonly hadKeys: boolean }
+/** `at` is when it joined, or took its ring position. */
+interface Newcomer { readonly at: number, readonly hasPosition: boolean }
 
-/** The display name of the dead member whose place another one takes, and how many milliseconds ago it died. */
+/** The display name of the dead member that another one replaces, and how many milliseconds ago it died. */
 export interface Replaced { readonly name: string, readonly ago: number }
 
 export class MemberEvents {
@@ -35,13 +35,13 @@ export class MemberEvents {
   readonly #clock: Clock
   #startedAt: number
   /** The latest first. */
-  readonly #events: Array<NotedMember & Pick<MemberEvent, 'kind'>> = []
+  readonly #events: Array<SeenMember & Pick<MemberEvent, 'kind'>> = []
   /** Members that died and were not replaced, by name, the first to die first. */
   readonly #dead = new Map<string, Dead>()
   /** Members that joined with weight 0 and have not yet replaced a member that had keys, by id. */
   readonly #newcomers = new Map<string, Newcomer>()
-  /** By id, the last place that each member had: one that is about to leave holds it no more. */
-  readonly #places = new Map<string, { readonly place: string, isHeld: boolean }>()
+  /** By id, the last ring position of each member: one that is about to leave no longer holds it. */
+  readonly #positions = new Map<string, { readonly position: string, isHeld: boolean }>()
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -53,33 +53,33 @@ export class MemberEvents {
     return this.#missing().length
   }
 
-  /** This member starts, perhaps anew. */
+  /** Call when this member starts or restarts. */
   start (): void {
     this.#startedAt = this.#clock.now()
     this.#newcomers.clear()
-    this.#places.clear()
+    this.#positions.clear()
   }
 
   /** Records an event. @returns the dead member that a joining member replaces, if any */
-  note (
+  record (
     kind: MemberEvent['kind'],
     member: { name: string; displayName?: string; id: string; weight?: number }
   ): Replaced | undefined {
     const { name, displayName = name, id, weight = 1 } = member
     const at = this.#clock.now()
-    const place = this.#places.get(id)?.place ?? name
-    this.#places.delete(id)
+    const position = this.#positions.get(id)?.position ?? name
+    this.#positions.delete(id)
     this.#newcomers.delete(id)
-    // a member that has left in order, and is back under its name, takes its own place
+    // a member that has left gracefully, and is back under its name, replaces nobody
     const isNew = kind === 'join' && this.#events.find(event => event.name === name)?.kind !== 'leave'
-    const replaced = isNew ? this.#forget(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
-    // a member with a name waits for no place
-    if (isNew && weight === 0 && name === id) this.#newcomers.set(id, { at, hasPlace: false })
-    if (kind === 'fail') this.#died({ name, displayName, id, at, place, hadKeys: weight > 0 })
+    const replaced = isNew ? this.#replace(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
+    // a member with a name waits for no ring position
+    if (isNew && weight === 0 && name === id) this.#newcomers.set(id, { at, hasPosition: false })
+    if (kind === 'fail') this.#died({ name, displayName, id, at, position, hadKeys: weight > 0 })
     else this.#dead.delete(name)
     // the page dismisses a member by its display name, but one without a name is listed under its id
     if (kind === 'dismiss') this.#dead.delete(id)
-    if (kind === 'join' && this.#events.length === 0 && at - this.#startedAt < FINDING) return undefined
+    if (kind === 'join' && this.#events.length === 0 && at - this.#startedAt < DISCOVERY_TIME) return undefined
     this.#events.unshift({ kind, name, displayName, id, at })
     this.#events.length = Math.min(this.#events.length, MAX_EVENTS)
     this.count++
@@ -89,78 +89,81 @@ export class MemberEvents {
   /**
    * Call this for each member when the ring has changed.
    *
-   * @param place - its name on the ring: its id where it has no name, or the id of a member whose heir it is; undefined
-   * = it has weight 0
+   * @param position - its ring position: its name, its id, or the id of its predecessor; undefined = it has weight 0
    * @returns the dead member that it replaces, if any
    */
-  onRing (id: string, place: string | undefined, isSelf = false): Replaced | undefined {
+  onRing (id: string, position: string | undefined, isSelf = false): Replaced | undefined {
     const newcomer = this.#newcomers.get(id)
-    if (place === undefined) {
-      const last = this.#places.get(id)
+    if (position === undefined) {
+      const last = this.#positions.get(id)
       if (last !== undefined) last.isHeld = false
-      // this member is not told that it has joined
-      if (isSelf && newcomer === undefined) this.#newcomers.set(id, { at: this.#startedAt, hasPlace: false })
+      // this member gets no event for its own join
+      if (isSelf && newcomer === undefined) this.#newcomers.set(id, { at: this.#startedAt, hasPosition: false })
       return undefined
     }
-    this.#places.set(id, { place, isHeld: true })
-    const hasWaited = newcomer?.hasPlace === false
-    const isNewPlace = hasWaited && place === id
-    const replaced = this.#forget(
-      [...this.#dead.values()].find(dead => dead.place === place) ?? (isNewPlace ? this.#firstDead(true) : undefined)
+    this.#positions.set(id, { position, isHeld: true })
+    const hasWaited = newcomer?.hasPosition === false
+    const isNewPosition = hasWaited && position === id
+    const replaced = this.#replace(
+      [...this.#dead.values()].find(dead => dead.position === position) ??
+        (isNewPosition ? this.#firstDead(true) : undefined)
     )
-    if (isNewPlace && replaced === undefined) this.#newcomers.set(id, { at: this.#clock.now(), hasPlace: true })
+    if (isNewPosition && replaced === undefined) this.#newcomers.set(id, { at: this.#clock.now(), hasPosition: true })
     else if (hasWaited) this.#newcomers.delete(id)
     return replaced
   }
 
   #died (dead: Dead): void {
-    if ([...this.#places.values()].some(({ place, isHeld }) => isHeld && place === dead.place)) return
-    const [early] = [...this.#newcomers].find(([, { at, hasPlace }]) => hasPlace && dead.at - at < NOTICED_WITHIN) ?? []
+    if ([...this.#positions.values()].some(({ position, isHeld }) => isHeld && position === dead.position)) return
+    const [early] =
+      [...this.#newcomers].find(([, { at, hasPosition }]) => hasPosition && dead.at - at < NOTICED_WITHIN) ?? []
     if (early === undefined) this.#dead.set(dead.name, dead)
     else this.#newcomers.delete(early)
     dropOldest(this.#dead, MAX_MISSING)
   }
 
   /**
-   * Picks the dead member that a new member replaces. A member with keys replaces any dead member; a member that only
-   * asks replaces only another such member.
+   * Picks the dead member that a new member replaces. A member with keys replaces any dead member; a client-only
+   * member replaces only another one.
    */
   #firstDead (hasKeys: boolean): Dead | undefined {
     const all = [...this.#dead.values()]
     return all.find(({ hadKeys }) => hadKeys === hasKeys) ?? (hasKeys ? all[0] : undefined)
   }
 
-  #forget (dead: Dead | undefined): Replaced | undefined {
+  #replace (dead: Dead | undefined): Replaced | undefined {
     if (dead === undefined) return undefined
     this.#dead.delete(dead.name)
     this.count++
     return { name: dead.displayName, ago: this.#clock.now() - dead.at }
   }
 
-  /** The dead members for which no newcomer stands in. */
+  /** The dead members for which no new member is waiting. */
   #missing (): Dead[] {
     const now = this.#clock.now()
-    const waiting = [...this.#newcomers.values()].filter(({ at, hasPlace }) => !hasPlace && now - at < PLACED_WITHIN)
+    const waiting = [...this.#newcomers.values()].filter(
+      ({ at, hasPosition }) => !hasPosition && now - at < POSITIONED_WITHIN
+    )
     const missing: Dead[] = []
     for (const dead of this.#dead.values()) {
-      // a newcomer that waits when a member dies takes a place at once
-      const standIn = dead.hadKeys ? waiting.findIndex(({ at }) => at >= dead.at) : -1
-      if (standIn === -1) missing.push(dead)
-      else waiting.splice(standIn, 1)
+      // a newcomer that waits when a member dies takes its position at once
+      const index = dead.hadKeys ? waiting.findIndex(({ at }) => at >= dead.at) : -1
+      if (index === -1) missing.push(dead)
+      else waiting.splice(index, 1)
     }
     return missing
   }
 
-  tell (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
+  report (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
     const now = this.#clock.now()
-    const told = ({ displayName: name, id, at }: NotedMember): Omit<MemberEvent, 'kind'> => ({
+    const reported = ({ displayName: name, id, at }: SeenMember): Omit<MemberEvent, 'kind'> => ({
       name,
       id,
       ago: Math.round(now - at)
     })
     return {
-      events: this.#events.map(event => ({ kind: event.kind, ...told(event) })),
-      missing: this.#missing().map(told)
+      events: this.#events.map(event => ({ kind: event.kind, ...reported(event) })),
+      missing: this.#missing().map(reported)
     }
   }
 }

@@ -4,8 +4,8 @@ import { UnsupportedProtocolError } from '@libp2p/interface'
 import { messageOf, show } from '../api/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { systemClock } from '../util/clock.js'
-import { NodeFigures } from './figures.js'
-import { NodeMetrics } from './metrics.js'
+import { NodeFigures } from './node-figures.js'
+import { NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
 import type { Member } from '../api/types/group.js'
 import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
@@ -22,7 +22,7 @@ const STALE_WARNING_INTERVAL = 60_000
 const HISTORY_TIMEOUT = 1_000
 
 interface Monitored {
-  cache: Pick<Groupcache, 'members' | 'stats' | 'safeDispatchEvent'>
+  cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
   settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   memory: NodeMemory
@@ -41,28 +41,16 @@ export class Monitor {
   #isLeaving = false
 
   constructor (node: Monitored) {
-    const { cache, settings, groups, memory, cluster, metrics } = node
+    const { settings, cluster, metrics } = node
     this.#node = node
     this.log = new OperatorLog({ ...settings, clock: systemClock })
-    const figures = this.figures = new NodeFigures({
-      groups,
-      memory,
+    this.figures = new NodeFigures({
+      ...node,
       members: () => cluster().view.size,
       clock: systemClock,
-      onGroups: groups => { this.log.groups(groups) }
+      onSample: groups => { this.log.groups(groups) }
     })
-    if (metrics === undefined) return
-    this.metrics = new NodeMetrics({
-      ...settings,
-      metrics,
-      stats: () => cache.stats(),
-      figures: () => figures.groups(),
-      maxBytes: () => memory.maxBytes,
-      members: () => cache.members,
-      missing: () => figures.events.missing,
-      share: () => cluster().view.ring.shares().get(cluster().view.self) ?? 0
-    })
-    figures.usage.waits.onWait = (ms, times) => { this.metrics?.waited(ms, times) }
+    this.metrics = metrics && new NodeMetrics(metrics, this.figures, node)
   }
 
   start (): void {
@@ -73,7 +61,7 @@ export class Monitor {
   onMember (kind: 'join' | 'leave' | 'fail', member: Member): void {
     const { members } = this.#node.cache
     this.metrics?.event(kind)
-    const replaced = this.figures.events.note(kind, { ...member, id: member.peerId.toString() })
+    const replaced = this.figures.events.record(kind, { ...member, id: member.peerId.toString() })
     if (this.#isLeaving) return
     this.log.member(kind, member, replaced, members.length, members.filter(({ weight }) => weight > 0).length)
   }
@@ -100,11 +88,12 @@ export class Monitor {
       const now = Date.now()
       if (!isOver && now - warnedAt >= STALE_WARNING_INTERVAL) {
         warnedAt = now
-        const text = `group ${show(group)} answers with old values, because loading fails since ${new Date(since).toISOString()}: ${messageOf(reason)}`
-        this.log.tell('warn', 'GROUPCACHE_OLD_VALUES', text, { group })
+        const text = `group ${show(group)} is serving stale values, because its loads have failed since ` +
+          `${new Date(since).toISOString()}: ${messageOf(reason)}`
+        this.log.always('warn', 'GROUPCACHE_OLD_VALUES', text, { group })
       } else if (isOver && warnedAt >= since) {
-        const text = `group ${show(group)} loads new values again, after ${Math.ceil((now - since) / 1_000)} s`
-        this.log.tell('info', 'GROUPCACHE_NEW_VALUES', text, { group })
+        const text = `group ${show(group)} is loading fresh values again, after ${Math.ceil((now - since) / 1_000)} s`
+        this.log.always('info', 'GROUPCACHE_NEW_VALUES', text, { group })
       }
     }
   }
@@ -112,7 +101,7 @@ export class Monitor {
   /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member runs version 0.1. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     const { view, core } = this.#node.cluster()
-    if (id === view.self) return this.figures.tell(question)
+    if (id === view.self) return this.figures.report(question)
     const figures = await core.network.peer(id).call(FIGURES, question)
     if ('isOld' in figures) throw new UnsupportedProtocolError('the member runs version 0.1')
     return figures
@@ -121,7 +110,7 @@ export class Monitor {
   /** Records that a dead member is not expected back, and notifies the others: each counts it as missing. */
   dismiss (member: { name: string, id: string }): void {
     const { view, core } = this.#node.cluster()
-    this.figures.events.note('dismiss', member)
+    this.figures.events.record('dismiss', member)
     for (const id of view.others()) {
       core.network.peer(id).call(DISMISS, member).catch((err: unknown) => {
         this.#node.log('could not notify %s of a dismissed member - %e', id, err)

@@ -73,7 +73,7 @@ export class Sum {
     return { ...this.rates, median: this.#within(0.5), p99: this.#within(0.99) }
   }
 
-  /** Milliseconds within which a part of the callers had their value. */
+  /** Milliseconds within which a share of the callers had their value. */
   #within (part: number): number | null {
     const all = this.#waits.reduce((sum, count) => sum + count, 0) + this.rates.hits
     if (all === 0) return null

@@ -131,17 +131,14 @@ export function finish<T extends object> (channel: TraceChannels<T>, trace: T, e
 export type LoadOutcome = 'ok' | 'error' | 'timeout' | 'left'
 
 /**
- * What members ask each other for: 'get', 'moved' = a value of a former owner, 'look', or the name of a kind in
- * rpc/messages/.
+ * No method may throw. Times are milliseconds. A `request` is 'get', 'get_many', 'look', 'moved' or 'take_many' (of a
+ * previous owner), or the name of a kind in rpc/messages/.
  */
-export type RequestKind = string
-
-/** No method may throw. Times are milliseconds. */
 export interface Observer {
-  /** @param isOwner - the load ran at the owner of its key, not at a member that stood in */
+  /** @param isOwner - the load ran at the owner of its key, not as a fallback at another member */
   loadEnded (isOwner: boolean, outcome: LoadOutcome, ms: number): void
   /** A request of this node was answered. @param isFailure - the answer was an error */
-  answered (request: RequestKind, isFailure: boolean, ms: number): void
+  answered (request: string, isFailure: boolean, ms: number): void
   /** A request of this node will not be answered: its stream has ended, or there was no room for it. */
-  unanswered (request: RequestKind): void
+  unanswered (request: string): void
 }

@@ -14,7 +14,7 @@ export type GroupFacts = Pick<
 }
 
 /**
- * 'outage': no load brings a value any more. 'hanging': none comes to an end. 'failing': some fail, and callers notice.
+ * 'outage': no load returns a value any more. 'hanging': none finishes. 'failing': some fail, and callers notice.
  */
 type LoaderTrouble = 'outage' | 'hanging' | 'failing'
 
@@ -32,7 +32,7 @@ const FAILING = { part: 0.01, least: 5 }
 /** Milliseconds without a value before loads count as hanging; less is just a slow moment. */
 const HANGS_AFTER = 3_000
 /** Milliseconds after its last failure for which a loader still counts as failing. */
-const FAILS_NO_MORE = 8_000
+const FAILING_FOR = 8_000
 const LOADED_AGAIN = { part: 0.1, least: 30 }
 const OVER = 0.5
 
@@ -43,7 +43,7 @@ export function loaderTrouble (
 ): LoaderTrouble | undefined {
   const byChance = MISSED.perMember * members
   const isMissed = missed >= MISSED.least + byChance
-  const fails = failedAgo > 0 && failedAgo <= FAILS_NO_MORE
+  const fails = failedAgo > 0 && failedAgo <= FAILING_FOR
   if (isMissed && failedKeys >= OUTAGE_KEYS && fails) return 'outage'
   // callers may have given up on some: those count as failed, without a reason
   if (isMissed && running + failedKeys >= OUTAGE_KEYS && unanswered >= HANGS_AFTER) return 'hanging'
@@ -53,7 +53,7 @@ export function loaderTrouble (
     : undefined
 }
 
-/** Whether a group has so little memory that it loads again what it has just dropped. @param was - as above */
+/** Whether a group has so little memory that it loads again what it has just evicted. @param was - as above */
 export function isTooSmall (
   { recentGets, recentAgain }: Pick<GroupFacts, 'recentGets' | 'recentAgain'>,
   was = false

@@ -1,4 +1,4 @@
-// Loaders that wait for each other in a circle fail soon, and say how it goes.
+// Loaders that wait for each other in a cycle fail soon, and say how it goes.
 
 import { expect } from 'chai'
 import { LoadError } from '../../src/index.js'
@@ -33,7 +33,7 @@ describe('loaders in a circle', () => {
     for (const next of [{ [a]: a }, { [a]: b, [b]: a }, { [a]: b, [b]: c, [c]: a }]) {
       for (const group of chain(next)) {
         const err = await rejection(group.get(a))
-        expect(err).to.be.instanceOf(LoadError).with.property('message').that.matches(/wait for each other in a circle: .* → /)
+        expect(err).to.be.instanceOf(LoadError).with.property('message').that.matches(/wait for each other in a cycle: .* → /)
       }
     }
   })

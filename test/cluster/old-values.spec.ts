@@ -31,8 +31,8 @@ describe('a group that lives on old values because loading fails', () => {
       await until(async () => await group.get('EUR') === 2)
       expect(told.map(({ isOver }) => isOver)).to.deep.equal([false, true])
       await until(() => warnings.length === 2)
-      expect(warnings[0]).to.match(/^group "prices" answers with old values, because loading fails since 2.*Z: .*the database is down$/)
-      expect(warnings[1]).to.match(/^group "prices" loads new values again, after \d+ s$/)
+      expect(warnings[0]).to.match(/^group "prices" is serving stale values, because its loads have failed since 2.*Z: .*the database is down$/)
+      expect(warnings[1]).to.match(/^group "prices" is loading fresh values again, after \d+ s$/)
     } finally {
       process.off('warning', listen)
     }
@@ -47,6 +47,6 @@ describe('a group that lives on old values because loading fails', () => {
     cluster.clock.advance(1_000)
     isDown = true
     for (let i = 0; i < 10; i++) await group?.get('EUR')
-    await until(() => lines.some(line => /^groupcache: group "prices" answers with old values.*: .*the database is down$/.test(line)))
+    await until(() => lines.some(line => /^groupcache: group "prices" is serving stale values.*: .*the database is down$/.test(line)))
   })
 })

@@ -179,7 +179,7 @@ describe('the log', () => {
     expect(lines.join()).to.match(/fails for every key: the database is down/)
     database.state = 'up'
     await run(60_000)
-    expect(lines.at(-1)).to.match(/is well again/)
+    expect(lines.at(-1)).to.match(/has recovered/)
   })
 
   it('reports an outage when only keys that have loaded before are asked for', async () => {
@@ -204,7 +204,7 @@ describe('the log', () => {
     const { database, lines, run } = await start()
     database.state = 'hanging'
     await run(10_000)
-    expect(lines.join()).to.match(/has brought no value for .*, and callers wait/)
+    expect(lines.join()).to.match(/has returned no value for .*, and callers are waiting/)
   })
 
   it('does not report a few bad rows among many hits', async () => {

@@ -23,7 +23,7 @@ describe('a circle of loaders over two processes', () => {
     const key = Array.from({ length: 1_000 }, (_, i) => `a${i}`).find(key => group.owner(key).self && !group.owner(partnerOf(key)).self) as string
     const begin = systemClock.now()
     const errors = await Promise.all([rejection(group.get(key)), rejection(other.call('get', partnerOf(key)))])
-    for (const err of errors) expect(err).to.have.property('message').that.includes('wait for each other in a circle')
+    for (const err of errors) expect(err).to.have.property('message').that.includes('wait for each other in a cycle')
     expect(systemClock.now() - begin).to.be.below(15_000)
   })
 })

@@ -17,7 +17,7 @@ const rows: Row[] = [
   { err: new errors.ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 }), name: 'ValueTooLargeError', message: 'the value of "k" of group "g" has 12 bytes, the limit is 3', fields: { group: 'g', key: 'k', bytes: 12, limit: 3 } },
   { err: new errors.GroupNotFoundError('g', PEER_ID), name: 'GroupNotFoundError', message: `group "g" does not exist at ${id}`, fields: { group: 'g', peerId: PEER_ID } },
   { err: new errors.GroupNotFoundError('g'), name: 'GroupNotFoundError', message: 'group "g" does not exist at this member', fields: { peerId: undefined } },
-  { err: new errors.DuplicateGroupError('g'), name: 'DuplicateGroupError', message: 'group "g" exists already on this node: ask for it by its name alone, without options, or give it others by `replace: true`', fields: { group: 'g' } },
+  { err: new errors.DuplicateGroupError('g'), name: 'DuplicateGroupError', message: 'group "g" already exists on this node: get it by its name alone, without options, or change its options with `replace: true`', fields: { group: 'g' } },
   { err: new errors.OwnerUnreachableError(at), name: 'OwnerUnreachableError', message: `the owner of "k" of group "g", ${id}, could not be reached: the cause`, fields: { group: 'g', key: 'k', peerId: PEER_ID }, hasCause: true },
   { err: new errors.InvalidationIncompleteError({ group: 'g', members: [PEER_ID], cause }), name: 'InvalidationIncompleteError', message: `a removal in group "g" did not reach ${id}: the cause`, fields: { group: 'g' }, hasCause: true },
   { err: new errors.PeerUnreachableError('/ip4/1.2.3.4', 'no route', cause), name: 'PeerUnreachableError', message: 'cannot reach /ip4/1.2.3.4: no route', fields: { peer: '/ip4/1.2.3.4', refused: false }, hasCause: true },
@@ -26,8 +26,8 @@ const rows: Row[] = [
   { err: new errors.ListenError([{ address: '/ip4/1.2.3.4/tcp/5', reason: 'in use' }, { address: '/x', reason: 'no' }], cause), name: 'ListenError', message: 'cannot listen at /ip4/1.2.3.4/tcp/5: in use; /x: no', hasCause: true },
   { err: new errors.ListenError([], cause), name: 'ListenError', message: 'cannot listen at any address: the cause', hasCause: true },
   { err: new errors.OverloadedError('busy'), name: 'OverloadedError', message: 'busy' },
-  { err: new errors.NameTakenError({ name: 'n', peerId: PEER_ID }), name: 'NameTakenError', message: `the name "n" is taken by ${id}, which is older and answers: give each process a \`name\` of its own. This one owns no keys.`, fields: { taken: 'n', peerId: PEER_ID } },
-  { err: new errors.LoadCircleError([{ group: 'g', key: 'a' }, { group: 'h', key: 'b' }, { group: 'g', key: 'a' }]), name: 'LoadCircleError', message: 'loaders wait for each other in a circle: "a" of "g" → "b" of "h" → "a" of "g"' },
+  { err: new errors.NameTakenError({ name: 'n', peerId: PEER_ID }), name: 'NameTakenError', message: `the name "n" is taken by ${id}, which is older and still running: give each process its own \`name\`. This one owns no keys.`, fields: { taken: 'n', peerId: PEER_ID } },
+  { err: new errors.LoadCircleError([{ group: 'g', key: 'a' }, { group: 'h', key: 'b' }, { group: 'g', key: 'a' }]), name: 'LoadCircleError', message: 'loaders wait for each other in a cycle: "a" of "g" → "b" of "h" → "a" of "g"' },
   { err: new errors.ProtocolViolationError('nonsense'), name: 'ProtocolViolationError', message: 'nonsense' },
   { err: new errors.ConnectionLostError('stopped'), name: 'ConnectionLostError', message: 'stopped' }
 ]

@@ -12,13 +12,13 @@ const FIRST_SLOW = 1 + Math.ceil(PER_DOUBLING * Math.log2(SLOW_GET / SHORTEST))
 export class Waits {
   readonly #counts = new Float64Array(BUCKETS)
   /** Called for each call that has waited. */
-  onWait: ((ms: number, times: number) => void) | undefined
+  onWait: ((ms: number) => void) | undefined
 
   /** Records a call that has waited for `keys` keys. */
   add (ms: number, keys: number): void {
     const bucket = Math.min(BUCKETS - 1, Math.max(0, Math.ceil(PER_DOUBLING * Math.log2(ms / SHORTEST))))
     this.#counts[bucket] = this.#counts[bucket] as number + keys
-    this.onWait?.(ms, 1)
+    this.onWait?.(ms)
   }
 
   /** How many callers waited for longer than {@link SLOW_GET}. */

@@ -47,7 +47,8 @@ export const PROBE: Message<string, Probed> = {
 }
 
 /**
- * Asks a member for its figures, once a second while somebody looks at the asker's page; see observability/figures.ts.
+ * Asks a member for its figures, once a second while somebody looks at the asker's page; see
+ * observability/node-figures.ts.
  */
 export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
   name: 'figures',

@@ -5,7 +5,7 @@ import { FakeClock } from '../../support/fake-clock.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
 import type { GroupFigures } from '../../../src/rpc/wire/figures.js'
 
-describe('what an operator is told', () => {
+describe('the operator\'s log', () => {
   function start (): { clock: FakeClock, log: OperatorLog, said: string[] } {
     const clock = new FakeClock()
     const said: string[] = []
@@ -13,7 +13,7 @@ describe('what an operator is told', () => {
     return { clock, log, said }
   }
 
-  it('is who died or is back, and by default not who has left', () => {
+  it('has members that died or are back, and by default not those that left', () => {
     const { log, said } = start()
     log.member('join', { name: 'm2' }, undefined, 3)
     log.member('fail', { name: 'm2', multiaddrs: ['/ip4/127.0.0.1/tcp/4001', '/ip4/10.0.1.3/tcp/4001'].map(text => multiaddr(text)) }, undefined, 2)
@@ -26,14 +26,14 @@ describe('what an operator is told', () => {
     expect(said).to.deep.equal([
       'MEMBER_DIED cluster "shop": member "m2" at 10.0.1.3:4001 died: 2 members now answer for its keys',
       'MEMBER_BACK cluster "shop": member "m2" is back after 40 s: 3 members',
-      'MEMBER_BACK cluster "shop": member "new\\nline" takes the place of "m3", which died 10 min ago: 3 members',
+      'MEMBER_BACK cluster "shop": member "new\\nline" replaces "m3", which died 10 min ago: 3 members',
       'MEMBER_DIED cluster "shop": member "asks" died: it had no keys',
       'MEMBER_DIED cluster "shop": member "store" died: 1 member now answers for its keys',
       'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left'
     ])
   })
 
-  it('is a loader that begins to fail, once, and that it is well again', async () => {
+  it('has a loader that begins to fail, once, and its recovery', async () => {
     const { clock, log, said } = start()
     const down: GroupFigures = { ...NO_FIGURES, name: 'users', recentGets: 3_000, recentFailed: 90, failedAgo: 10, failedKeys: 5, missed: 50, failure: 'connect ECONNREFUSED', loadErrors: 90 }
     for (let i = 0; i < 100; i++) {
@@ -42,15 +42,15 @@ describe('what an operator is told', () => {
     }
     expect(said).to.deep.equal([
       'LOADER_FAILS cluster "shop": the loader of group "users" fails for every key: connect ECONNREFUSED',
-      'LOADER_WELL cluster "shop": the loader of group "users" is well again, after 5 min and 6,000 failed loads'
+      'LOADER_WELL cluster "shop": the loader of group "users" has recovered, after 5 min and 6,000 failed loads'
     ])
   })
 
-  it('is a group with too little memory, and not one that is simply full', () => {
+  it('has a group with too little memory, and not one that is simply full', () => {
     const { log, said } = start()
     const full: GroupFigures = { ...NO_FIGURES, maxBytes: 24 * 1024 ** 2, recentGets: 30_000, recentEvictions: 9_000, recentAgain: 300 }
     for (let i = 0; i < 10; i++) log.groups([{ ...full, name: 'full' }, { ...full, name: 'at a store', recentGets: 0, recentServed: 30_000 }, { ...full, name: 'small', recentAgain: 9_000 }])
-    expect(said).to.deep.equal(['MEMORY_SMALL cluster "shop": group "small" has too little memory: 300 values a second are dropped for room and loaded again. Raise its maxBytes, now 24 MiB'])
+    expect(said).to.deep.equal(['MEMORY_SMALL cluster "shop": group "small" has too little memory: 300 values a second are evicted and loaded again. Raise its maxBytes, now 24 MiB'])
   })
 
   it('goes to a log of the application, or nowhere', async () => {
@@ -65,7 +65,7 @@ describe('what an operator is told', () => {
     expect(said).to.deep.equal(['warn groupcache: cluster "shop": member "m2" died: 2 members now answer for its keys', 'info groupcache: cluster "shop": member "m3" has left: 1 member remains'])
   })
 
-  it('goes to the warnings of Node where the log of the application fails', async () => {
+  it('goes to Node.js warnings if the log of the application fails', async () => {
     const said: string[] = []
     const log = { info: () => { throw new Error('the log is closed') }, warn: (() => Promise.reject(new Error('the log is closed'))) as () => void }
     const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock(), emitWarning: (_text, { code }) => { said.push(code) } })

@@ -10,7 +10,7 @@ it('what a group did lately is that of half a minute, and of failures only those
     counts.gets += 100
     // an outage of twenty seconds, and one bad record a second
     counts.failedGets += second >= 40 && second < 60 ? 50 : 1
-    if (second % 2 === 0) recent.note(second * 1_000, counts)
+    if (second % 2 === 0) recent.add(second * 1_000, { ...counts })
     const { recentGets, recentFailed } = recent.until(second * 1_000, counts)
     if (second % 10 === 9) seen.push([second, recentGets, recentFailed])
   }
@@ -28,7 +28,7 @@ it('what is loaded again counts within three seconds where it is much, and over 
     for (let second = 0; second <= 100; second++) {
       counts.gets += 100
       if (second > 40) counts.loadedAgain += loadedAgain
-      if (second % 2 === 0) recent.note(second * 1_000, counts)
+      if (second % 2 === 0) recent.add(second * 1_000, { ...counts })
       if (isTooSmall(recent.until(second * 1_000, counts))) return second - 40
     }
     return undefined

@@ -1,0 +1,220 @@
+// Collects the figures that this node reports to the live page, the log and the metrics: the counters of its groups
+// and, only while somebody watches, the most requested keys and the delay of the event loop. It also keeps ten minutes
+// of totals, for a page that is opened after an incident.
+
+import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
+import { Timers } from '../util/timers.js'
+import { Day } from './day.js'
+import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
+import { MemberEvents } from './member-events.js'
+import { Sum, totalOf } from './rates.js'
+import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL } from './recent.js'
+import { Usage } from './usage/usage.js'
+import type { GroupStats } from '../api/types/group.js'
+import type { CacheGroup } from '../read/cache-group.js'
+import type { Figures, FiguresQuestion, GroupFigures, PastFigures } from '../rpc/wire/figures.js'
+import type { NodeMemory } from '../store/node-memory.js'
+import type { Clock } from '../util/clock.js'
+import type { RecentlyServed } from './recent.js'
+
+/** A timer that is this many milliseconds late means that the process stalled. */
+const STALL = 1_000
+/** The totals are recorded every ten seconds. One record more is kept than there are intervals in ten minutes. */
+const SAMPLES_PER_RECORD = 10_000 / SAMPLE_INTERVAL
+const RECORDS_PER_MINUTE = 6
+const MAX_RECORDS = 61
+/** This node stops watching keys and the event loop when no page has asked for this many milliseconds. */
+const WATCHED_FOR = 5_000
+/** Milliseconds between two samples of the event loop's delay, and how many samples the reported maximum covers. */
+const TICK = 100
+const TICKS = 10
+/** Most groups that are reported; those with the most gets, then bytes, come first. */
+const MAX_GROUPS = 100
+const MAX_HOTTEST = 20
+/** Most groups whose memory use is reported in detail, the largest first. */
+const MAX_HOLDINGS = 20
+
+const RUNTIME =
+  'Bun' in globalThis
+    ? `Bun ${process.versions.bun}`
+    : 'Deno' in globalThis
+      ? `Deno ${process.versions.deno}`
+      : `Node.js ${process.versions.node}`
+
+interface NodeFiguresInit {
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
+  memory: NodeMemory
+  /** How many members this node sees. */
+  members: () => number
+  clock: Clock
+  /** Called every few seconds with the figures of each group. */
+  onSample: (groups: readonly GroupReport[]) => void
+}
+
+type GroupReport = GroupStats & GroupFigures & RecentlyServed
+
+export class NodeFigures {
+  /** Groups record here which keys are asked for, and how long callers wait. */
+  readonly usage = new Usage()
+  readonly events: MemberEvents
+  readonly day = new Day()
+  /** Where this member's HTTP server listens. */
+  httpAddress = ''
+  readonly #init: NodeFiguresInit
+  readonly #timers: Timers
+  readonly #startedAt: number
+  readonly #recent = new WeakMap<CacheGroup<unknown>, Recent>()
+  /** The total of slow gets at each sample of the last half minute, the oldest first. */
+  readonly #slow: number[] = []
+  /** The oldest first. */
+  readonly #records: Array<Omit<PastFigures, 'ago'> & { readonly at: number }> = []
+  #sampledAt: number
+  #watchedUntil = -Infinity
+  /** When the next tick is due. */
+  #tickDue = 0
+  #ticks = 0
+  /** How late the last ticks were. */
+  readonly #delays = new Float64Array(TICKS)
+  #rss = 0
+
+  constructor (init: NodeFiguresInit) {
+    this.#init = init
+    this.#timers = new Timers(init.clock)
+    this.#startedAt = this.#sampledAt = init.clock.now()
+    this.events = new MemberEvents(init.clock)
+  }
+
+  start (): void {
+    this.stop()
+    this.events.start()
+    this.#sample(0)
+  }
+
+  stop (): void {
+    this.#timers.clear()
+    this.#records.length = 0
+    this.usage.rest()
+  }
+
+  /** Answers a member whose live page is open. */
+  report ({ past, news = false, day = false, keys }: FiguresQuestion): Figures {
+    const { groups, memory, members, clock } = this.#init
+    const { usage, events } = this
+    const now = clock.now()
+    this.#watchedUntil = now + WATCHED_FOR
+    if (this.#timers.has('tick')) this.#checkStall(this.#tickDue)
+    else this.#watch()
+    const figures = this.groups()
+    if (figures.length > MAX_GROUPS) figures.sort((a, b) => b.gets - a.gets || b.bytes - a.bytes).length = MAX_GROUPS
+    const { user, system } = process.cpuUsage()
+    try {
+      this.#rss = process.memoryUsage.rss()
+    } catch {
+      // reading it needs a free file descriptor; the last value stays
+    }
+    return {
+      version: VERSION,
+      runtime: RUNTIME,
+      process: {
+        uptime: now - this.#startedAt,
+        cached: memory.bytes,
+        maxBytes: memory.maxBytes,
+        rss: this.#rss,
+        members: members(),
+        delay: Math.max(...this.#delays),
+        cpu: (user + system) / 1_000,
+        recentSlow: usage.waits.slow - (this.#slow[0] ?? 0),
+        news: events.count
+      },
+      waits: usage.waits.counts(),
+      groups: figures,
+      hottest: usage.keys.top(MAX_HOTTEST)
+        .map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
+      held: keys.map(({ group, key }) => heldOf(groups.get(group), key)),
+      past: past ? this.#records.map(({ at, ...record }) => ({ ...record, ago: now - at })) : [],
+      ...news && {
+        news: {
+          door: this.httpAddress,
+          ...events.report(),
+          holdings: this.#cached
+            .sort((a, b) => b.stats().bytes - a.stats().bytes)
+            .slice(0, MAX_HOLDINGS)
+            .map(holdingsOf),
+          ...day && { day: Buffer.from(this.day.bytes).toString('base64') }
+        }
+      }
+    }
+  }
+
+  /** The figures of each of the application's groups. @param isSample - they become a baseline of the recent counts */
+  groups (isSample = false): GroupReport[] {
+    const now = this.#init.clock.now()
+    return this.#cached.map(group => {
+      const figures = figuresOf(group)
+      const recent = this.#recent.get(group) ?? new Recent(this.#sampledAt)
+      const report = { ...figures, ...recent.until(now, figures) }
+      this.#recent.set(group, recent)
+      if (isSample) recent.add(now, figures)
+      return report
+    })
+  }
+
+  /** The application's groups, without those by which HTTP servers talk to each other. */
+  get #cached (): Array<CacheGroup<unknown>> {
+    return [...this.#init.groups.values()].filter(({ name }) => !SIDE_DOOR_GROUPS.includes(name))
+  }
+
+  /**
+   * Notifies the groups if this process has stalled, so that they do not mistake that for an outage of their loaders.
+   * @param due - when a timer should have fired
+   */
+  #checkStall (due: number): void {
+    const { clock, groups } = this.#init
+    if (clock.now() - due < STALL) return
+    for (const group of groups.values()) group.times.outage.resumed(clock.now())
+  }
+
+  /** Runs every SAMPLE_INTERVAL. @param count - of the samples since the start */
+  #sample (count: number): void {
+    const { clock, memory, onSample } = this.#init
+    const { waits } = this.usage
+    const groups = this.groups(true)
+    const at = this.#sampledAt = clock.now()
+    onSample(groups)
+    if (this.#slow.push(waits.slow) > RECENT_SAMPLES) this.#slow.shift()
+    if (count % SAMPLES_PER_RECORD === 0) {
+      const totals = totalOf({ groups })
+      const record = { ...totals, unreached: totals.peerErrors, cached: memory.bytes, waits: waits.counts(), at }
+      const minuteAgo = this.#records.at(-RECORDS_PER_MINUTE)
+      if (this.#records.push(record) > MAX_RECORDS) this.#records.shift()
+      if (minuteAgo !== undefined && count % (SAMPLES_PER_RECORD * RECORDS_PER_MINUTE) === 0) {
+        const minute = new Sum()
+        minute.add(minuteAgo, record, (at - minuteAgo.at) / 1_000)
+        this.day.add(minute.done())
+      }
+    }
+    this.#timers.after(SAMPLE_INTERVAL, () => {
+      this.#checkStall(at + SAMPLE_INTERVAL)
+      this.#sample(count + 1)
+    })
+  }
+
+  /** Samples the event loop's delay and the hottest keys, until no page has asked for WATCHED_FOR. */
+  #watch (): void {
+    const { clock } = this.#init
+    const due = this.#tickDue = clock.now() + TICK
+    if (this.#ticks++ % TICKS === 0) this.usage.watch()
+    this.#timers.after(TICK, () => {
+      const now = clock.now()
+      this.#checkStall(due)
+      this.#delays[this.#ticks % TICKS] = Math.max(0, now - due)
+      if (now < this.#watchedUntil) {
+        this.#watch()
+        return
+      }
+      this.#delays.fill(0)
+      this.#ticks = 0
+      this.usage.rest()
+    }, 'tick')
+  }
+}
