@@ -16,7 +16,7 @@ import { leftoverTimers } from '../transport/leftover-timers.js'
 import { EventLoopHold } from '../transport/event-loop-hold.js'
 import { GroupcacheService } from './groupcache-service.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
-import { tellPublicAddresses } from '../transport/public-addresses.js'
+import { announcePublicAddresses } from '../transport/public-addresses.js'
 import { withOwnMeters } from '../transport/traffic-meters.js'
 import { newsTopicOf } from '../rpc/news-topic.js'
 import { secureCluster } from '../transport/cluster-security.js'
@@ -154,7 +154,7 @@ export async function buildStandalone ({
       pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
       groupcache: (components: GroupcacheComponents) => {
         lockWithoutTimers(components.peerStore)
-        tellPublicAddresses(components.addressManager)
+        announcePublicAddresses(components.addressManager)
         cache = new StandaloneService(components, init, mayJoin)
         return cache.service
       }

@@ -2,7 +2,7 @@
 
 import { ConnectionLostError } from '../api/errors.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
-import { forgetting } from '../rpc/messages/invalidation.js'
+import { notificationOf } from '../rpc/messages/invalidation.js'
 import { INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Announced } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
@@ -75,7 +75,7 @@ export class Notifier {
     }
     const send = (): void => {
       if (isOver) return
-      network.peer(id).call(forgetting(announced.removal), announced).then(() => { end(true) }, (err: unknown) => {
+      network.peer(id).call(notificationOf(announced.removal), announced).then(() => { end(true) }, (err: unknown) => {
         log('%s could not be notified of a removal - %e', id, err)
         if (network.peer(id).isGone) end(true)
         else if (clock.now() + RETRY_PAUSE >= start + MAX_STANDSTILL) end(false)

@@ -1,10 +1,10 @@
 // Tracks the proven contact with the peer at the other end of a stream. Removals rely on it.
 //
-// The peer does not let a removal count as done before this node has confirmed it, or has not been
+// The peer does not let a removal count as done before this node has acknowledged it, or has not been
 // heard for LEASE. An answer proves that the peer heard us after the request was sent, so until LEASE
-// after that the peer tells us, and waits. The rules:
+// after that the peer notifies us, and waits. The rules:
 //
-// 1. A request with no other one open begins contact anew when the lease has lapsed: with a new lease,
+// 1. A request with no other one open begins contact again when the lease has lapsed: with a new lease,
 //    since a lapsed lease is never revived. The new lease is provisional: nothing is kept under it until an
 //    answer comes and proves it.
 // 2. When the lease has lapsed while requests are open, contact was lost, and their answers are worthless:

@@ -128,7 +128,7 @@ export class ServedGet {
     this.#stream.gets.set(this.id, this)
   }
 
-  /** Fails a key that nobody waits for, and tells the handler. */
+  /** Fails a key that nobody waits for, and notifies the handler. */
   cancel (index: number, reason: Error): void {
     if (this.#isOpen[index] !== true) return
     this.fail(index, reason)

@@ -2,7 +2,7 @@
 // protocol negotiation a byte at a time, as long as input is left, and no timer runs meanwhile: 250 KiB of an endless
 // length prefix, or of useless proposals, block the process for seconds.
 //
-// libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a
+// libp2p has no option for that. So this file inspects incoming data before libp2p does: it rekeys methods of a
 // connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
 import { isUint8ArrayList } from 'uint8arraylist'
@@ -15,7 +15,7 @@ import type { MessageStream, Upgrader } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { BytesOrList } from './fast-path.js'
 
-/** What is relied on of `@libp2p/utils` 7, beside the public interface. */
+/** What is relied on of `@libp2p/utils` 7, besides the public interface. */
 interface KnownStream {
   onData: (data: BytesOrList) => void
   send: (data: BytesOrList) => boolean
@@ -86,7 +86,7 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
 // well ----
 
 /**
- * What is relied on of `libp2p` 3, beside the public interface: each of these methods negotiates a protocol on the
+ * What is relied on of `libp2p` 3, besides the public interface: each of these methods negotiates a protocol on the
  * connection that it is given.
  */
 type KnownUpgrader = Record<

@@ -7,7 +7,7 @@
 import { warnUnpatched } from './internals.js'
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 
-/** What is relied on of `@libp2p/gossipsub` 17 and of libp2p 3, beside the public interface. */
+/** What is relied on of `@libp2p/gossipsub` 17 and of libp2p 3, besides the public interface. */
 interface Gossipsub { status?: { heartbeatTimeout?: NodeJS.Timeout } }
 interface Addresses { _updatePeerStoreAddresses: { stop: () => void } }
 
@@ -16,7 +16,7 @@ export function leftoverTimers ({
   pubsub,
   addressManager
 }: Pick<GroupcacheComponents, 'pubsub' | 'addressManager'>): () => void {
-  // gossipsub replaces `status` when it stops; until then this object holds the timer of the latest heartbeat
+  // gossipsub rekeys `status` when it stops; until then this object holds the timer of the latest heartbeat
   const { status } = pubsub as unknown as Gossipsub
   const addresses = (addressManager as unknown as Partial<Addresses>)._updatePeerStoreAddresses
   return () => {

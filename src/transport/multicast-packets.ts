@@ -5,7 +5,7 @@
 // Its socket also keeps the process running, which only the node's server should do: a script that calls `unref()` has
 // to end.
 //
-// The package has no options for that. So this file parses incoming packets itself, and replaces a method and a
+// The package has no options for that. So this file parses incoming packets itself, and rekeys a method and a
 // listener. It leaves these two alone if they are not as expected.
 
 import { MAX_PACKET_PARTS } from '../util/constants.js'
@@ -13,7 +13,7 @@ import { warnUnpatched } from './internals.js'
 import type { MulticastDNS } from 'multicast-dns'
 import type { Socket } from 'node:dgram'
 
-/** What is relied on of `multicast-dns` 7, beside its documented interface. */
+/** What is relied on of `multicast-dns` 7, besides its documented interface. */
 interface KnownMdns { update: () => void }
 
 /** RFC 6762 §11. */

@@ -22,7 +22,7 @@ const GOSSIP_LIMITS = {
   maxIdontwantMessageIDs: 512,
   maxPeerInfos: 16
 }
-/** Room for `maxMessages` pieces of news of a kilobyte each. A longer message ends its stream. */
+/** Space for `maxMessages` pieces of news of a kilobyte each. A longer message ends its stream. */
 const MAX_GOSSIP_BYTES = 2 * 1024 * 1024
 
 export function ownGossipsub (components: GossipSubComponents, allowedTopics: string[]): GossipSub {

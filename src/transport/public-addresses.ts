@@ -5,7 +5,7 @@
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 
 /** Makes libp2p announce public listen addresses, too. */
-export function tellPublicAddresses (addressManager: GroupcacheComponents['addressManager']): void {
+export function announcePublicAddresses (addressManager: GroupcacheComponents['addressManager']): void {
   const getAddresses = addressManager.getAddresses.bind(addressManager)
   addressManager.getAddresses = () => {
     for (const { multiaddr, type, verified } of addressManager.getAddressesWithMetadata()) {

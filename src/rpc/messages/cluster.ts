@@ -72,7 +72,7 @@ export const DAY: Message<Uint8Array, void> = {
   answer: DONE
 }
 
-/** Tells a member that one which died is not coming back; see observability/member-events.ts. */
+/** Notifies a member that one which died is not coming back; see observability/member-events.ts. */
 export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
   name: 'dismiss',
   type: 30,

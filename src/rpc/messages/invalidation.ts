@@ -65,7 +65,7 @@ const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
 /** As {@link SET}, but answered as soon as the value is stored. */
 export const STORE: Message<Setting, void> = { ...SET, name: 'store', type: 12, answer: DONE }
 
-/** Tells a member of a removal. It forgets the values and confirms. */
+/** Notifies a member of a removal. It invalidates the values and acknowledges. */
 export const FORGET: Message<Announced, void> = {
   name: 'forget',
   type: 4,
@@ -97,8 +97,8 @@ export function removing (removal: Removal): typeof REMOVE {
   return isExpiry(removal) ? EXPIRE : REMOVE
 }
 
-/** Picks the request that tells a member of a removal. */
-export function forgetting (removal: Removal): typeof FORGET {
+/** Picks the request that notifies a member of a removal. */
+export function notificationOf (removal: Removal): typeof FORGET {
   return isExpiry(removal) ? FORGET_EXPIRED : FORGET
 }
 

@@ -18,7 +18,7 @@ export interface FrameBody<T> {
   /** A longer body is refused. @default as long as a frame may be */
   readonly maxBytes?: number
   /**
-   * @returns bytes to send after the fields, or an array of parts that replaces the fields; neither is copied here
+   * @returns bytes to send after the fields, or an array of parts that rekeys the fields; neither is copied here
    * @throws RangeError when it does not fit; nothing is sent then
    */
   write (fields: FieldWriter, value: T): Uint8Array | readonly Uint8Array[] | undefined | void

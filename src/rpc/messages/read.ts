@@ -126,9 +126,9 @@ export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
   ...ABOUT_KEY,
   name: 'waits',
   type: 19,
-  answer: answer((fields, places) => {
-    fields.u16(places.length)
-    for (const { group, key } of places) fields.shortText(group).text(key)
+  answer: answer((fields, keys) => {
+    fields.u16(keys.length)
+    for (const { group, key } of keys) fields.shortText(group).text(key)
   }, fields => Array.from({ length: fields.u16() }, () => ({ group: fields.shortText(), key: fields.text() })))
 }
 

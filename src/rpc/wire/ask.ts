@@ -12,7 +12,7 @@ import type { Lease } from '../../store/lease.js'
  *   that it may be served in place of an error.
  * - 'load': the result of that member's loader, usually for an owner that has no loader; see read/other-loaders.ts.
  *   'reload': the same, if the owner has a stale value.
- * - 'second': the value if it is in memory and may be served, even from a second copy. Never loads.
+ * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
  */
 export type Ask = 'get' | 'forwarded' | 'look' | 'outdated' | 'load' | 'reload' | 'second' | MovedAsk
 
@@ -22,7 +22,7 @@ export type MovedAsk = 'moved' | 'moved 1' | 'moved 2' | 'moved 3'
 export const FIRST_MOVED: MovedAsk = 'moved 3'
 /** Used for a former owner that has listed the keys it holds: it asks nobody else. */
 export const LAST_MOVED: MovedAsk = 'moved'
-/** The depth is limited, or members that remember different rings would ask each other in circles. */
+/** The depth is limited, or members that remember different rings would ask each other in a cycle. */
 const FURTHER: Readonly<Record<MovedAsk, MovedAsk | undefined>> = {
   'moved 3': 'moved 2',
   'moved 2': 'moved 1',
@@ -47,7 +47,7 @@ export interface Value {
   tags: readonly string[]
   /** The codec's format; '' = the codec has no name. */
   format: string
-  /** The answerer is the owner in its own view, so it tells the asker of removals: a copy may be kept. */
+  /** The answerer is the owner in its own view, so it notifies the asker of removals: a copy may be kept. */
   mayKeep: boolean
   /** The key is asked for so often that a copy is worth its memory. */
   isPopular: boolean

@@ -7,7 +7,7 @@ import { ASCII_END } from './field-writer.js'
 import type { KeyList } from '../../store/ascii-keys.js'
 
 /**
- * The short text that was read last. Mostly the next frame names the same group or format, and comparing is quicker
+ * The short text that was read last. Mostly the next frame names the same group or format, and comparing is faster
  * than making a string.
  */
 let lastName = ''

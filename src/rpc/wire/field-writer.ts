@@ -2,11 +2,11 @@
 
 import { MAX_PACKED_BYTES } from '../../util/constants.js'
 
-/** Up to this length, a loop writes a text more quickly than a call into Node does. */
+/** Up to this length, a loop writes a text faster than a call into Node does. */
 const MAX_LOOPED = 32
 export const ASCII_END = 128
 
-/** Writes a text as UTF-8. The buffer must have room for it. @returns its length in bytes */
+/** Writes a text as UTF-8. The buffer must have space for it. @returns its length in bytes */
 function writeText (buffer: Buffer, text: string, at: number): number {
   const { length } = text
   if (length > MAX_LOOPED) return buffer.write(text, at)

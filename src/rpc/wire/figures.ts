@@ -11,7 +11,7 @@ import type { FieldWriter } from './field-writer.js'
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
 /**
  * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its
- * event loop in the last second; processor time that it has used; gets of the last half minute that took longer than a
+ * event loop in the last second; CPU time that it has used; gets of the last half minute that took longer than a
  * second; a number that changes when its {@link News} change, 0 = it sends no news.
  */
 const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news'] as const
@@ -106,7 +106,7 @@ export interface GroupHoldings {
 
 /** The part of a member's report that changes seldom, and is sent only on request. */
 export interface News {
-  /** Where its side door listens, as `127.0.0.1:4580`; '' = it has none. */
+  /** Where its HTTP server listens, as `127.0.0.1:4580`; '' = it has none. */
   readonly door: string
   /** The latest first. */
   readonly events: readonly MemberEvent[]

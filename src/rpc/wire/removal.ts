@@ -44,7 +44,7 @@ export type Ticket = number
  */
 export type Hop = 'owner' | 'forwarded'
 
-/** A removal as members tell each other of it. */
+/** A removal as members announce it. */
 export interface Announced {
   readonly ticket: Ticket
   readonly removal: Removal
