@@ -115,7 +115,7 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
 
 /**
  * Gives an application's own libp2p node the options `secret` and `allow` of `createGroupcache`. Only members
- * can then connect to that node, for any of its protocols. Adding another encrypter beside these lets
+ * can then connect to that node, for any of its protocols. Adding another encrypter next to these lets
  * everybody in again.
  *
  * ```ts

@@ -1,5 +1,5 @@
-// A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over whichever
-// transport a caller brings.
+// A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over a transport that
+// the caller passes.
 
 import '../util/polyfills.js'
 import { identify } from '@libp2p/identify'
@@ -178,7 +178,7 @@ function privateKeyOption (value: PrivateKey): PrivateKey {
     publicKey !== null
   if (!isKey) {
     throw new InvalidParametersError(
-      "privateKey: expected a private key of libp2p's, such as generateKeyPair('Ed25519') of @libp2p/crypto/keys makes"
+      "privateKey: expected a libp2p private key, such as generateKeyPair('Ed25519') of @libp2p/crypto/keys returns"
     )
   }
   return value
@@ -264,13 +264,13 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
 
   async #stopNode (): Promise<void> {
     if (this.libp2p.status !== 'started') return
-    // keeps the process running until the node has said goodbye
+    // keeps the process running until the node has left the cluster
     this.#hold.ref()
     const clearTimers = leftoverTimers(this.#parts)
     await this.libp2p.stop()
     clearTimers()
     // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
-    // node:timers/promises recurses for ever in Next.js 16.1
+    // node:timers/promises recurses forever in Next.js 16.1
     for (let i = 0; i < QUEUE_TIMERS; i++) {
       await new Promise<void>(nextRound)
       await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
@@ -278,8 +278,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   }
 
   /**
-   * Ends as a killed process does: without a goodbye, and with nothing handed over. For tests that want to see it
-   * happen.
+   * Ends as a killed process does: without notifying anyone, and with nothing handed over. For tests.
    */
   async kill (): Promise<void> {
     await this.abandon()

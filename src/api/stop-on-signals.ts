@@ -1,15 +1,16 @@
 // An optional helper that stops a node when the process gets a termination signal.
 
 import { constants } from 'node:os'
-import { warningOf } from './errors.js'
+import { warn } from '../util/warnings.js'
 import { ofProcess } from '../util/of-process.js'
 import { endServer, stopOptions } from './web-server.js'
 import type { StopOptions } from './web-server.js'
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 
-/** Milliseconds. */
+/** Milliseconds within which a repeated signal counts as a duplicate. */
 const SAME_SIGNAL = 1_000
+/** Milliseconds after which a signal that has not ended the process counts as ignored. */
 const IGNORED_AFTER = 100
 /**
  * Process-wide state: the listeners that stopOnSignals added, to tell them from other listeners, and how many nodes are
@@ -24,8 +25,9 @@ export interface Stoppable {
 }
 
 /**
- * Stops a node when this process is told to end: the node hands over its values and says goodbye. Then the process ends
- * by that signal, unless others listen for it. Another Ctrl-C, a second or more after the first, ends it at once.
+ * Stops a node when this process gets a signal: the node hands over its values and leaves the cluster. Then the
+ * process ends by that signal, unless others listen for it. Another Ctrl-C, a second or more after the first, ends it
+ * at once.
  *
  * ```ts
  * const cache = await createGroupcache()
@@ -41,25 +43,25 @@ export interface Stoppable {
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   const { signals = SIGNALS, ...ending } = stopOptions(options)
-  const listenNoMore = (): void => { for (const signal of signals) process.off(signal, onSignal) }
+  const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
     all.stopping++
     const stopping = ending.server === undefined ? node.stop() : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
-    stopping.catch((err: unknown) => { process.emitWarning(`the node could not be stopped: ${String(err)}`, warningOf('GROUPCACHE_STOP_FAILED')) }).finally(() => {
-      listenNoMore()
+    stopping.catch((err: unknown) => { warn('GROUPCACHE_STOP_FAILED', `the node could not be stopped: ${String(err)}`) }).finally(() => {
+      removeListeners()
       // of several nodes the last one to stop ends the process
       if (--all.stopping === 0) endBy(signal, !hasOthers)
     })
   }, signal => {
-    listenNoMore()
+    removeListeners()
     endBy(signal)
   })
   all.listeners.add(onSignal)
   // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
-  return listenNoMore
+  return removeListeners
 }
 
 /**

@@ -1,4 +1,4 @@
-// Options are checked once, where they come in; a message names the option, what was expected and what came.
+// Checks options, once, where they come in. A message names the option, what was expected and what was given.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { isIP } from 'node:net'
@@ -73,11 +73,7 @@ export function numberOption (what: string, value: unknown, range: NumberRange, 
   const number = typeof value === 'string' && units !== undefined ? quantity(what, value, units) : value
   const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
   if (!fits) {
-    refuse(
-      what,
-      `${integer ? 'a whole number' : 'a number'} from ${min} ${max === Infinity ? 'on' : `to ${max}`}`,
-      value
-    )
+    refuse(what, `${integer ? 'a whole number' : 'a number'} from ${min} to ${max}`, value)
   }
   return number
 }
@@ -120,10 +116,10 @@ export function hostnameOption (what: string, value: unknown): string {
   return value
 }
 
-/** How long a value lives: any number of milliseconds from 0 on, Infinity included. No timer is set for it. */
+/** How long a value lives: 0 or more milliseconds, Infinity included. No timer is set for it. */
 export function lifetime (what: string, value: unknown): number {
   if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
-  if (typeof value !== 'number' || !(value >= 0)) refuse(what, 'a number from 0 on', value)
+  if (typeof value !== 'number' || !(value >= 0)) refuse(what, 'a number of 0 or more', value)
   return value
 }
 

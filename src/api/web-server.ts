@@ -39,7 +39,7 @@ export interface StopOptions {
 
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
-  const known = optionsObject<StopOptions>('options', isList(options) ? { signals: options } : options, [
+  const known = optionsObject<StopOptions>('options', Array.isArray(options) ? { signals: options } : options, [
     'signals',
     'server',
     'timeout'
@@ -50,14 +50,10 @@ export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): 
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
 
-function isList (options: readonly NodeJS.Signals[] | StopOptions): options is readonly NodeJS.Signals[] {
-  return Array.isArray(options)
-}
-
 /** Has the server answer the requests that it has, and take no more. Does nothing without a server. */
 export async function endServer ({ server, timeout }: StopOptions & { timeout: number }): Promise<void> {
   if (server === undefined) return
-  // a client that keeps its connection open would otherwise go on asking
+  // a client that keeps its connection open would otherwise keep sending requests
   server.prependListener('request', ({ httpVersionMajor }, response) => {
     if (httpVersionMajor < 2) response.setHeader('connection', 'close')
   })
@@ -82,13 +78,12 @@ export async function endServer ({ server, timeout }: StopOptions & { timeout: n
  * 2. a request comes; 3. idle connections are closed, and the request fails.
  */
 async function caughtUp (): Promise<void> {
-  const round = (): Promise<void> => new Promise(resolve => { nextRound(resolve) })
   const end = performance.now() + LAST_USE
   // the rest of this round may read nothing
-  await round()
+  await new Promise<void>(nextRound)
   let began: number
   do {
     began = performance.now()
-    await round()
+    await new Promise<void>(nextRound)
   } while (performance.now() > began + SHORT_ROUND && began < end)
 }

@@ -24,12 +24,12 @@ const nextTick = process.nextTick.bind(process)
 
 /** The process's monotonic clock. Its timers do not keep the process alive. */
 export const systemClock: Clock = {
-  // hrtime() is a third quicker than performance.now(), and each get from memory reads the clock
+  // hrtime() is a third faster than performance.now(), and each get from memory reads the clock
   now: () => {
     const time = hrtime()
     return time[0] * 1e3 + time[1] / 1e6
   },
-  // a deadline may be over before its timer is set, and from version 21 on Node.js warns of a negative time
+  // a deadline may have passed before its timer is set, and from version 21 on Node.js warns of a negative time
   setTimeout: (task, ms) => setTimeout(task, Math.max(0, ms)).unref(),
   clearTimeout: timer => { clearTimeout(timer as NodeJS.Timeout) }
 }

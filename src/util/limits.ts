@@ -39,13 +39,13 @@ export class Concurrency {
     this.#limit = limit
   }
 
-  /** How many pieces of work wait for a place. */
+  /** How many tasks wait for a slot. */
   get waiting (): number {
     return this.#waiting.length + this.#urgent.length
   }
 
   /**
-   * Runs `work` when there is a place for it. Callers get places in the order in which they came, urgent ones before
+   * Runs `work` when a slot is free. Callers get slots in the order in which they came, urgent ones before
    * all others.
    */
   async run<T> (work: () => Promise<T>, isUrgent = false): Promise<T> {
@@ -54,7 +54,7 @@ export class Concurrency {
     try {
       return await work()
     } finally {
-      // the place passes to the next piece of work, so the number of those running stays
+      // the slot passes to the next task, so the number of running tasks stays
       const next = this.#urgent.shift() ?? this.#waiting.shift()
       if (next === undefined) this.#running--
       else next()

@@ -1,6 +1,6 @@
 // Runs the application's code outside of any caller's async context. A loaded value is shared by all members, so one
 // caller's AsyncLocalStorage (an open transaction, say) must not decide what is loaded. And a node that was started
-// during a request must not keep that request's context for ever.
+// during a request must not keep that request's context forever.
 
 import { AsyncResource } from 'node:async_hooks'
 

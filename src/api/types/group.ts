@@ -23,13 +23,13 @@ export interface Member {
   readonly self: boolean
   readonly state: MemberState
   /**
-   * Its share of the ring, relative to the others'. 0 = it owns no keys: it only asks, waits for a place on the ring,
+   * Its share of the ring, relative to the others'. 0 = it owns no keys: it is client-only, waits for a ring position,
    * or is handing over its values before it leaves.
    */
   readonly weight: number
   /**
-   * Version of the member's record. The member raises it, for example to refute a suspicion; news with a higher number
-   * replaces news with a lower one.
+   * Version of the member's record. The member raises it, for example to refute a suspicion; a record with a higher
+   * number replaces one with a lower number.
    */
   readonly incarnation: number
   readonly multiaddrs: readonly Multiaddr[]
@@ -48,28 +48,28 @@ export interface LoadContext<V = unknown> {
    */
   readonly signal: AbortSignal
   /**
-   * How long this value lives, instead of the group's `ttl`; 0 = it is handed out and
-   * not kept. To be called before the loader settles.
+   * How long this value lives, instead of the group's `ttl`; 0 = it is returned, but not cached. Call this
+   * before the loader settles.
    *
-   * @throws InvalidParametersError when it is not a duration from 0 on
+   * @throws InvalidParametersError unless it is a duration of 0 or more
    */
   setTtl (this: void, ttl: Duration): void
   /**
    * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. Each has at most 255 bytes.
-   * A value with more than 1,024 tags is returned, but not cached. To be called before the loader settles.
+   * A value with more than 1,024 tags is returned, but not cached. Call this before the loader settles.
    *
    * @throws InvalidParametersError
    */
   setTags (this: void, tags: readonly string[]): void
   /**
-   * The value that is being renewed, and the milliseconds since it was loaded. A loader can send its ETag to the
+   * The value that is being reloaded, and the milliseconds since it was loaded. A loader can send its ETag to the
    * source, and return the value again if nothing has changed. Absent if the key was removed, or has had no value in
    * this process.
    */
   readonly previous?: { readonly value: V, readonly age: number } | undefined
 }
 
-/** A key that was given to `loadMany`, or the number that it spells, such as the id of a row. */
+/** A key that was given to `loadMany`, or the number that it stands for, such as the id of a row. */
 export type ManyKey = string | number | bigint
 
 /** The second argument of `loadMany`. */
@@ -97,13 +97,13 @@ export interface Codec<V> {
   decode (bytes: Uint8Array): V
   /**
    * Names the encoding. The name travels with each value: if a deploy changes it, a member that receives a value in
-   * another format loads the value itself. Give it another name whenever old code could misread what new code writes.
+   * another format loads the value itself. Change the name whenever old code could misread what new code writes.
    */
   readonly format?: string | undefined
 }
 
 export interface HotOptions {
-  /** @default as many as `maxBytes` has room for */
+  /** @default as many as fit into `maxBytes` */
   maxItems?: number | undefined
   /** No copy is served for longer, whatever its value's own ttl. @default 600_000 */
   ttl?: Duration | undefined
@@ -117,7 +117,7 @@ export interface HotOptions {
 }
 
 /**
- * Returns the milliseconds after its ttl for which a value may still be served. Must be pure and quick, because gets
+ * Returns the milliseconds after its ttl for which a value may still be served. Must be pure and fast, because gets
  * wait for it. If it throws, the result counts as 0.
  */
 export type StaleFor<V> = (value: V) => number
@@ -125,7 +125,7 @@ export type StaleFor<V> = (value: V) => number
 export interface GroupOptions<V> {
   /**
    * Produces the value of a key. Runs at the key's owner, once for the whole cluster, however many
-   * ask. null and undefined are values and are cached like any other.
+   * callers ask for it. null and undefined are values and are cached like any other.
    *
    * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns
    * undefined.
@@ -143,35 +143,38 @@ export interface GroupOptions<V> {
   /**
    * Gives an existing group of this name this loader and these settings, for hot reload. Its values stay, and existing
    * references to the group keep working. If these options have no loader and the group has one, that loader stays, and
-   * so do settings that are not given. If the codec has another format, values are loaded anew.
+   * so do settings that are not given. If the codec has another format, values are loaded again.
    *
    * @default false: a second group of one name is refused, unless it is asked for by its name alone
    */
   replace?: boolean | undefined
-  /** Main and hot cache together; keys, decoded values and bookkeeping counted. @default 64 MiB */
+  /**
+   * The limit of the main and the hot cache together, including keys, decoded values and bookkeeping.
+   * @default 64 MiB
+   */
   maxBytes?: Size | undefined
   /**
-   * A larger value, encoded, fails with a ValueTooLargeError where it is loaded.
-   * @default 64 MiB, which is also the most
+   * A value whose encoded form is larger fails with a ValueTooLargeError at the member that loads it.
+   * @default 64 MiB, which is also the maximum
    */
   maxValueBytes?: Size | undefined
   /**
-   * How long a value lives, unless its loader says otherwise by `setTtl`. Each lives
-   * up to a tenth shorter, so that values that were loaded together are not all loaded anew together.
+   * How long a value lives, unless its loader calls `setTtl`. Each value expires up to 10 % earlier, so that values
+   * that were loaded together are not all reloaded together.
    *
    * @default Infinity
    */
   ttl?: Duration | undefined
   /**
-   * For this long after its ttl, gets return the old value at once while its owner reloads it, once
+   * For this long after its ttl, gets return the stale value at once while its owner reloads it, once
    * for the whole cluster. A function returns the time for each value, and runs at the value's owner.
    *
    * @default 0
    */
   staleWhileRevalidate?: Duration | StaleFor<V> | undefined
   /**
-   * For this long after its ttl, gets return the old value if reloading it fails. A function returns the time for each
-   * value.
+   * For this long after its ttl, gets return the stale value if reloading it fails. A function returns the time for
+   * each value.
    * @default 0
    */
   staleIfError?: Duration | StaleFor<V> | undefined
@@ -187,17 +190,17 @@ export interface GroupOptions<V> {
   codec?: Codec<V> | undefined
   /**
    * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array;
-   * nested values are shared within the process, and frozen. true: everything; each get decodes the value anew, which
+   * nested values are shared within the process, and frozen. true: everything; each get decodes the value again, which
    * takes as long as `JSON.parse`. false: nothing.
    *
    * @default 'top' for lists of up to 10,000 values and objects of up to 100 properties, false for larger ones
    */
   clone?: boolean | 'top' | undefined
   /**
-   * Loads of this group that run at a time on this node, a call of `loadMany` being one. The next 16,384 wait for their
-   * turn, for 30 s at the most, or for half a second while more come than can be done. Gets beyond that fail with an
-   * OverloadedError. A load that waits for another load of the same group keeps its slot meanwhile, so such loads can
-   * block each other: have the loader ask another group instead.
+   * Loads of this group that run at a time on this node, counting a call of `loadMany` as one. Up to 16,384 more wait
+   * in a queue, for at most 30 s, or for half a second while loads arrive faster than they finish. Gets beyond that
+   * fail with an OverloadedError. A load that waits for another load of the same group keeps its slot meanwhile, so
+   * such loads can block each other: have the loader ask another group instead.
    *
    * @default 1_000
    */
@@ -205,16 +208,16 @@ export interface GroupOptions<V> {
   /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
   loadTimeout?: Duration | undefined
   /**
-   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a circle
+   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a cycle
    * of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
    *
    * @default true
    */
   loadLocallyOnLoadError?: boolean | undefined
   /**
-   * 2: the member that would take over a key from its owner keeps a second copy of the value. When a process is killed,
+   * 2: the member that would take over a key from its owner keeps a replica of the value. When a process is killed,
    * none of its values is loaded again, and nothing that was `set` is lost. Takes twice the memory; when `maxBytes` is
-   * reached, second copies are dropped first.
+   * reached, replicas are evicted first.
    *
    * @default 1
    */
@@ -228,7 +231,8 @@ export interface GetOptions extends SignalOptions {
 
 export interface SetOptions extends SignalOptions {
   /**
-   * How long the value lives; 0 = it is old at once, and served only within `staleWhileRevalidate` and `staleIfError`.
+   * How long the value lives; 0 = it is stale at once, and served only within `staleWhileRevalidate` and
+   * `staleIfError`.
    * @default the group's `ttl`
    */
   ttl?: Duration | undefined
@@ -236,8 +240,8 @@ export interface SetOptions extends SignalOptions {
   tags?: readonly string[] | undefined
   /**
    * How long `set` waits. 'all': until no member answers a later get with the old value. 'owner': until the owner has
-   * the new value; the owner tells the others afterwards. Another process may then answer with its old copy for a
-   * moment, or for up to 5 s if it is out of touch. This process does not. @default 'all'
+   * the new value; the owner notifies the others afterwards. Another process may then answer with its old copy for a
+   * moment, or for up to 5 s if it is cut off. This process never does. @default 'all'
    */
   wait?: 'all' | 'owner' | undefined
 }
@@ -250,8 +254,8 @@ export interface GetOrSetOptions extends GetOptions {
 }
 
 /**
- * The right to make the value of a key. Nobody else has it until it is used, its process has gone, or `loadTimeout` has
- * passed.
+ * The exclusive right to produce the value of a key. It lasts until it is used, its process has gone, or `loadTimeout`
+ * has passed.
  */
 export interface Claim<V> {
   /**
@@ -297,9 +301,9 @@ export interface Group<V, Absent = never> {
    * @throws LoadError when the loader failed
    * @throws CodecError | ValueTooLargeError when the value cannot be kept
    * @throws TimeoutError | AbortError for this caller's own timeout or signal
-   * @throws OverloadedError when too much waits already
+   * @throws OverloadedError when too many calls are waiting already
    * @throws NotStartedError before `start` and after `stop`
-   * @throws InvalidParametersError for a key that is no well-formed string of up to 65,535 bytes
+   * @throws InvalidParametersError for a key that is not a well-formed string of up to 65,535 bytes
    */
   get (key: string, options?: GetOptions): Promise<V | Absent>
   /**
@@ -341,13 +345,13 @@ export interface Group<V, Absent = never> {
    */
   getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V>
   /**
-   * As {@link getOrSet}, for a value that other code makes. If the key has no value, the first caller gets a
+   * As {@link getOrSet}, for a value that other code produces. If the key has no value, the first caller gets a
    * {@link Claim}, and the others wait for the value that it sets.
    */
   claim (key: string, options?: GetOptions): Promise<{ readonly value: V } | Claim<V>>
   /**
-   * As {@link get}, with the figures for a `Cache-Control` header. `age`: milliseconds since the value was loaded.
-   * `ttl`: milliseconds for which it stays fresh; undefined = for ever.
+   * As {@link get}, with the numbers for a `Cache-Control` header. `age`: milliseconds since the value was loaded.
+   * `ttl`: milliseconds for which it stays fresh; undefined = forever.
    */
   getEntry(
     key: string,
@@ -364,7 +368,7 @@ export interface Group<V, Absent = never> {
    */
   keys (options?: { prefix?: string | undefined }): AsyncIterable<string>
   /**
-   * The value if this process has it in memory, else undefined. Asks nobody.
+   * The value if this process has it in memory, else undefined. Contacts no other member.
    * @throws CodecError when it cannot be decoded
    */
   peek (key: string): V | undefined
@@ -385,8 +389,8 @@ export interface Group<V, Absent = never> {
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void>
   /**
    * Removes a key everywhere: when it resolves, no member answers a later get with a value whose load
-   * began before. If a member does not confirm, the call waits until that member's lease has ended, 5 s after it was
-   * last in touch. If the owner does not confirm, the call waits until it answers or the ring has another owner.
+   * began before. If a member does not acknowledge, the call waits until that member's lease has ended, 5 s after its
+   * last contact. If the owner does not acknowledge, the call waits until it answers or the ring has another owner.
    *
    * ```ts
    * await db.updateUser('42', changes)   // the database first
@@ -399,7 +403,7 @@ export interface Group<V, Absent = never> {
    */
   remove (key: string, options?: SignalOptions): Promise<void>
   /**
-   * Marks a value as old: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets
+   * Marks a value as stale: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets
    * return it while it is reloaded, once for the whole cluster. Without that option, gets return it only if loading
    * fails within `staleIfError`. The loader receives it as `previous`.
    *
@@ -422,7 +426,7 @@ export interface Group<V, Absent = never> {
   /** As {@link remove}, for the whole group. Any member may own some of its keys, so all members take part. */
   clear (options?: SignalOptions): Promise<void>
   /**
-   * Closes the group in this process, which then owns none of its keys. Calls that are under way, and later ones,
+   * Closes the group in this process, which then owns none of its keys. Pending calls, and later ones,
    * reject with NotStartedError. Another group of this name may be created then.
    */
   close (): Promise<void>
@@ -448,11 +452,11 @@ export interface Located {
   /** The member that a get asks when the owner cannot be reached. */
   readonly successor: Member | undefined
   /**
-   * Members that have the value. 'main': as its owner; 'stale': as its owner, but old, and served while it is reloaded;
-   * 'hot': as a copy.
+   * Members that have the value. 'main': as its owner; 'stale': as its owner, but stale, and served while it is
+   * reloaded; 'hot': as a copy.
    */
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
-  /** Members that have the second copy, which outlives the owner: see `copies`. */
+  /** Members that have the replica, which outlives the owner: see `copies`. */
   readonly secondAt: Member[]
   /** Members that did not answer, or do not have the group. */
   readonly unknown: Member[]
@@ -461,50 +465,51 @@ export interface Located {
 export interface GroupStats {
   /**
    * Gets of valid keys on a started node, those of `getMany` included:
-   * mainHits + hotHits + joined + flights of this node's own callers.
+   * mainHits + hotHits + joined + the gets that asked another member or loaded.
    * A key that a batch repeats counts each time, but only once with `clone: false`.
    * A getOrSet or claim that waits for another caller's value is counted by what it found before it waited.
    */
   gets: number
-  /** gets answered by the main cache; old values within `staleWhileRevalidate` included. */
+  /** gets answered by the main cache; stale values within `staleWhileRevalidate` included. */
   mainHits: number
-  /** mainHits that were answered with an old value within `staleWhileRevalidate`. */
+  /** mainHits that were answered with a stale value within `staleWhileRevalidate`. */
   staleHits: number
   /** gets answered by the hot cache. */
   hotHits: number
-  /** gets that joined a flight of this node already under way. */
+  /** gets that joined a get of the same key that was already in flight on this node. */
   joined: number
   /** gets answered by another member. Gets that `joined` such a get are not counted again. */
   peerHits: number
   /**
-   * gets answered by a load on this node, or instead by a former owner's value or an old value within `staleIfError`.
-   * Excludes `joined` gets.
+   * gets answered by a load on this node, or instead by a previous owner's value or a stale value within
+   * `staleIfError`. Excludes `joined` gets.
    */
   loaded: number
   /** gets that found no value, in a group without a loader. Excludes `joined` gets. */
   misses: number
-  /** Requests sent to other members for a value, former owners excluded. */
+  /** Values requested from other members, previous owners excluded. */
   peerGets: number
-  /** peerGets that brought no value. */
+  /** peerGets that returned no value. */
   peerErrors: number
   /**
-   * Runs of the loader on this node, for any member's gets and to renew old values. A call of `loadMany` counts as one.
+   * Runs of the loader on this node, for any member's gets and to reload stale values. A call of `loadMany` counts as
+   * one.
    */
   loads: number
-  /** loads that brought no value or, for `loadMany`, not all values. */
+  /** loads that returned no value or, for `loadMany`, not all values. */
   loadErrors: number
-  /** Values that came from their key's former owner after a change of the ring, instead of from a load. */
+  /** Values that came from their key's previous owner after a change of the ring, instead of from a load. */
   takenOver: number
-  /** Requests of other members for a value. */
+  /** Values that other members requested from this node. */
   serverGets: number
-  /** Entries dropped to keep within maxBytes or hot.maxItems. */
+  /** Entries evicted to stay within maxBytes or hot.maxItems. */
   evictions: number
   /** Main cache. */
   items: number
   bytes: number
   hotItems: number
   hotBytes: number
-  /** Second copies of values that other members own, in a group with `copies: 2`. */
+  /** Replicas of values that other members own, in a group with `copies: 2`. */
   secondItems: number
   secondBytes: number
 }

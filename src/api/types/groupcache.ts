@@ -33,7 +33,7 @@ export interface GroupcacheComponents {
   peerStore: PeerStore
   events: TypedEventTarget<Libp2pEvents>
   logger: ComponentLogger
-  /** Carries membership news; needed unless `membership` is 'manual'. */
+  /** Carries the membership's gossip; needed unless `membership` is 'manual'. */
   pubsub: GossipSub
   /** If present, this node registers its metrics here; see docs/operating.md. */
   metrics?: Metrics | undefined
@@ -80,8 +80,8 @@ export type TimingPreset = 'local' | 'lan' | 'wan'
 /**
  * How members probe each other: a preset, and the timings that override it.
  *
- * `lan`, the default, gives up a killed process at once and a frozen one within 5 s; `local`, for processes of one
- * machine, is quicker; `wan`, for members far apart, is more patient. docs/membership.md has the formulas.
+ * `lan`, the default, declares a killed process dead at once, and a frozen one within 5 s. `local`, for processes of
+ * one machine, is faster; `wan`, for members far apart, waits longer. docs/options.md has the details.
  */
 export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'indirectProbes'>, Duration>> {
   indirectProbes?: number
@@ -117,7 +117,7 @@ export interface HandOverProgress {
 }
 
 /**
- * A group answers with old values, by `staleWhileRevalidate` or `staleIfError`, because loading fails at this process.
+ * A group serves stale values, by `staleWhileRevalidate` or `staleIfError`, because loads fail in this process.
  */
 export interface OldValues {
   readonly group: string
@@ -147,7 +147,7 @@ export interface GroupcacheInit {
    */
   name?: string | undefined
   /**
-   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: the node only asks. It then owns no
+   * This node's share of the ring, relative to the others'. From 0.1 to 10; or 0: a client-only member. It owns no
    * keys, and keeps only hot copies, as every member does. Its loaders run for keys whose owners have no loader.
    *
    * @default 1
@@ -155,7 +155,7 @@ export interface GroupcacheInit {
   weight?: number | undefined
   /**
    * The failure zone of this node: a data centre, a rack, or a cloud's availability zone such as 'eu-1a'. In groups
-   * with `copies: 2` the second copy of a value goes to another zone, if there is one, else to another machine, if
+   * with `copies: 2` the replica of a value goes to another zone, if there is one, else to another machine, if
    * there is one.
    *
    * @default the environment's GROUPCACHE_ZONE. Without either, only machines count; nodes detect by themselves which
@@ -172,8 +172,8 @@ export interface GroupcacheInit {
   /** Sources that look for other members; all run at the same time. [] = none. @default [mdns()] */
   discovery?: Discovery[] | undefined
   /**
-   * 'gossip': members tell each other who is there. 'manual': the ring is this node plus what
-   * `addPeer` and `setPeers` were given, and stays so until told otherwise. @default 'gossip'
+   * 'gossip': members exchange who is in the cluster. 'manual': the ring is this node plus what
+   * `addPeer` and `setPeers` were given, and changes only through these calls. @default 'gossip'
    */
   membership?: 'gossip' | 'manual' | MembershipInit | undefined
   rpc?: RpcInit | undefined
@@ -186,15 +186,15 @@ export interface GroupcacheInit {
    */
   maxBytes?: Size | undefined
   /**
-   * Limits the hand-over that `stop()` does before it says goodbye: this node gives up its keys, goes on answering, and
-   * passes its values to their new owners, the most recently used first. Manual membership has no hand-over, because
-   * nobody tells the other members of the change.
+   * Limits the hand-over that `stop()` does before it leaves the cluster: this node gives up its keys, keeps answering,
+   * and passes its values to their new owners, the most recently used first. Manual membership has no hand-over,
+   * because the other members are not notified of the change.
    */
   handOver?: HandOverInit | undefined
   /**
-   * A folder in which values outlive a restart of everything. `stop()` writes the values there that it cannot hand to
-   * another member, and the next processes restore the values of their own keys. Processes of one machine share it.
-   * `handOver` limits how long that takes, and how much is kept.
+   * A folder in which values outlive a restart of the whole cluster. `stop()` writes the values there that it cannot
+   * hand to another member, and the next processes restore the values of their own keys. Processes of one machine share
+   * it. `handOver` limits how long that takes, and how much is kept.
    *
    * @default none: when the last member stops, its values are gone
    */
@@ -202,9 +202,9 @@ export interface GroupcacheInit {
   /**
    * Where this node logs, one line each, that a member died, is back or has left, that a loader fails or has recovered,
    * that a group has too little memory, or that a member cannot be reached: `console`, or a logger of pino or winston.
-   * false: no log, but a group that answers with old values still causes warnings of Node.
+   * false: no log, but a group that serves stale values still causes Node.js warnings.
    *
-   * @default warnings of Node, except that a member has left; docs/troubleshooting.md has their codes
+   * @default Node.js warnings, except for members that leave; docs/troubleshooting.md has their codes
    */
   log?: GroupcacheLog | false | undefined
 }
@@ -225,20 +225,20 @@ export interface GroupcacheOptions extends GroupcacheInit {
    * @default ['0.0.0.0:0'], or ['[::]:0'] on a host that has IPv6 alone
    */
   listen?: string[] | undefined
-  /** Addresses to tell the others instead of those that are listened on. */
+  /** Addresses to announce to the others, instead of those that this node listens on. */
   announce?: string[] | undefined
   /** @default a fresh Ed25519 key */
   privateKey?: PrivateKey | undefined
   /**
-   * Metrics of libp2p and of this cache: `prometheusMetrics()`, which clears the application's own metrics unless it is
-   * told not to, or `openTelemetryMetrics()`.
+   * Metrics of libp2p and of this cache: `prometheusMetrics()`, which by default clears the application's own
+   * metrics, or `openTelemetryMetrics()`.
    * @default none
    */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- each implementation names the components it needs
   metrics?: ((components: any) => Metrics) | undefined
   /**
-   * Only nodes with the same secret can connect. At least 8 bytes; a string counts as its UTF-8. Best
-   * are 32 random bytes: whoever can reach the port can test guesses at leisure. Of a list, the first
+   * Only nodes with the same secret can connect. At least 8 bytes; a string counts as its UTF-8. Use
+   * 32 random bytes: anybody who can reach the port can test guesses without limit. Of a list, the first
    * is offered and all are accepted, so that a secret can be replaced without an outage.
    *
    * @default none: whoever can reach the port, and knows the cluster's name, can join
@@ -258,14 +258,14 @@ export type Secret = string | Uint8Array
 export interface GroupcacheEvents {
   /** A member was added. */
   'member:join': CustomEvent<Member>
-  /** A member said goodbye, or was removed by `removePeer` or `setPeers`. */
+  /** A member left gracefully, or was removed by `removePeer` or `setPeers`. */
   'member:leave': CustomEvent<Member>
-  /** A member is gone without a goodbye. */
+  /** A member was declared dead. */
   'member:fail': CustomEvent<Member>
   /** The ring has changed: some keys have another owner. */
   'ring:change': CustomEvent<{ members: readonly Member[] }>
   /**
-   * A group begins to answer with old values because loading fails. Fires again, with `isOver`, when loading works
+   * A group begins to serve stale values because its loads fail. Fires again, with `isOver`, when loading works
    * again.
    */
   'group:old': CustomEvent<OldValues>
@@ -292,7 +292,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   /** Alive and suspect members, this node included. */
   readonly members: readonly Member[]
   /**
-   * Creates a group: a cache of its own with its own loader. Every member creates the same groups. Called with a name
+   * Creates a group: a separate cache with its own loader. Every member creates the same groups. Called with a name
    * alone, it returns the existing group, or creates one that the first later call with options configures.
    *
    * ```ts
@@ -337,7 +337,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * Connects to a peer and puts it on the ring. In gossip mode that joins the two clusters; in
    * manual mode it changes this node's view alone.
    *
-   * @throws PeerUnreachableError when it cannot be connected to or is no member of this cluster; the ring is unchanged
+   * @throws PeerUnreachableError when it cannot be connected to or is not a member of this cluster; the ring is
+   * unchanged
    * @throws HandshakeRefusedError when it has another secret, or `allow` does not list it; the ring is unchanged
    * @throws InvalidParametersError when `peer` is neither `host:port` nor a multiaddr, or is this node's own
    * @throws NotStartedError before `start` and after `stop`
@@ -365,14 +366,14 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    *
    * @throws the signal's reason when it aborts first: AbortError, TimeoutError, or what it was given
    * @throws NotStartedError when the node is stopped meanwhile
-   * @throws NameTakenError while another live process, that is older, has this node's `name`
+   * @throws NameTakenError while an older process that is still running has this node's `name`
    * @throws HandshakeRefusedError with `ifThere`, when this node is alone because the others refuse it
    */
   ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void>
   stats (): GroupcacheStats
   start (): Promise<void>
   /**
-   * Hands over this node's values, unless that was done already; says goodbye to the others, rejects pending calls and
+   * Hands over this node's values, unless that was done already; leaves the cluster, rejects pending calls and
    * closes everything.
    */
   stop (): Promise<void>
@@ -428,19 +429,19 @@ export interface DiscoveryContext {
    * A faulty list is logged, and causes no peer to be dropped: one that is empty, has an item that is not an
    * address, or has more than 1,000 items. Addresses that do not answer are logged, too.
    *
-   * @throws TypeError when it is no iterable
+   * @throws TypeError if it is not iterable
    */
   replace (peers: Iterable<string | Multiaddr>): Promise<void>
 }
 
 /**
- * If a source throws or rejects when it is made, started or stopped, the node logs that and goes on without it. The
- * node waits at most a second for `start` or `stop`.
+ * If a source throws or rejects when it is created, started or stopped, the node logs that and continues without it.
+ * The node waits at most a second for `start` or `stop`.
  */
 export interface DiscoverySource {
   start (): void | Promise<void>
   stop (): void | Promise<void>
 }
 
-/** Makes a source for one node. Sources are combinable; the same one may be given to several nodes. */
+/** Creates a source for one node. Sources can be combined; the same one may be given to several nodes. */
 export type Discovery = (context: DiscoveryContext) => DiscoverySource
