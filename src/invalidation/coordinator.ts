@@ -73,7 +73,8 @@ export class Coordinator {
     if (result !== undefined) return result
     const { view, network } = this.#ports
     const announced = { ticket, removal }
-    this.apply(announced, true)
+    if (this.#removals.has(ticket)) this.#applyAgain(announced)
+    else this.apply(announced, true)
     const notified = this.#notifyAll(announced)
     // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so
     // that the remover notifies its members itself
@@ -104,10 +105,13 @@ export class Coordinator {
     }
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
-    this.apply(announced, true)
-    // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to store
-    // the value instead of the owner
-    if (part !== undefined) group.invalidate(announced.removal)
+    if (part === undefined) this.apply(announced, true)
+    else {
+      // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to store
+      // the value instead of the owner
+      this.#removals.touch(announced)
+      group.invalidate(announced.removal)
+    }
     group.store(replacement)
     this.#removals.setPart(ticket, Part.stored)
     const replicated = group.replicated(key)
@@ -134,32 +138,33 @@ export class Coordinator {
     const { ticket, removal } = announced
     const part = this.#removals.partOf(ticket)
     if (part === Part.stored) return undefined
-    const others = this.#nextToNotify(removal, from)
-    this.apply(announced, others === 'all')
     // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is notified a
     // second time waits for nobody
-    if (part !== undefined) return undefined
-    if (others !== 'all' && others.size === 0) {
-      this.#removals.setDigest(ticket, 0)
+    if (part !== undefined) {
+      this.#applyAgain(announced)
       return undefined
     }
+    const others = this.#nextToNotify(removal, from)
+    const isDone = others !== 'all' && others.size === 0
+    this.apply(announced, others === 'all', Part.invalidated, isDone ? 0 : NaN)
+    if (isDone) return undefined
     const notified =
       others === 'all' ? this.#notifyAll(announced, from) : this.#notifier.notify(others, announced).then(() => 0)
     return this.#track(announced, notified, from).then(() => {})
   }
 
   /**
-   * Logs a removal, and invalidates this member's values.
+   * Logs a removal that is new to this member, as {@link RemovalLog.add} does, and invalidates this member's values.
    * @param notifiesHolders - whether lease holders that are no members are notified of it
    */
-  apply (announced: Announced, notifiesHolders: boolean, part?: number): void {
+  apply (announced: Announced, notifiesHolders: boolean, part?: number, digest?: number): void {
+    this.#removals.add(announced, part, digest)
+    endUnnotifiedStreams(this.#ports, notifiesHolders)
+    this.invalidate(announced.removal)
+  }
+
+  #applyAgain (announced: Announced): void {
     const { removal } = announced
-    if (!this.#removals.has(announced.ticket)) {
-      this.#removals.add(announced, part)
-      endUnnotifiedStreams(this.#ports, notifiesHolders)
-      this.invalidate(removal)
-      return
-    }
     this.#removals.touch(announced)
     // 1. this member invalidates; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner invalidates,
     // and notifies it. Values loaded or set here since step 1 stay

@@ -1,5 +1,5 @@
-// Whether this process may answer from memory. A frozen process may not: meanwhile the others may
-// have given it up, put another owner in its place, and removed what it still has.
+// Whether this process may answer from memory. A process that was frozen may not: meanwhile the others may have
+// declared it dead, given its keys to another owner, and removed values that it still has.
 
 import { LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Clock, Timer } from '../util/clock.js'
@@ -11,9 +11,7 @@ export interface ReadFenceInit {
    * unreachable members itself.
    */
   catchUp: (elapsed: number) => Promise<void>
-  /**
-   * Called when this process must stop answering from memory. No caller may join the gets and loads in progress then.
-   */
+  /** Called when the fence closes. No caller may join the gets and loads in progress then. */
   onLapse: () => void
 }
 
@@ -29,26 +27,24 @@ export class ReadFence {
   /** The fence is open until this {@link Clock.now}. A timer keeps moving it, unless the process is frozen. */
   #until = -Infinity
   #timer: Timer | undefined
-  #resyncing: Promise<void> | undefined
-  /** How many catch-ups must finish before this process may answer from memory again. */
+  /** How many catch-ups must finish before the fence opens again, and the promise of that. */
   #pending = 0
-  #isRunning = false
+  #reopened = Promise.withResolvers<void>()
 
   constructor (init: ReadFenceInit) {
     this.#init = init
   }
 
   start (): void {
-    this.#isRunning = true
     this.leasedFrom = -Infinity
     this.#until = this.#init.clock.now() + MAX_STANDSTILL
     this.#tick()
   }
 
   stop (): void {
-    this.#isRunning = false
     this.#until = -Infinity
-    if (this.#timer !== undefined) this.#init.clock.clearTimeout(this.#timer)
+    this.#init.clock.clearTimeout(this.#timer)
+    this.#timer = undefined
   }
 
   /** Whether this process may answer from memory at `now`, a {@link Clock.now}. If not, call {@link resync}. */
@@ -56,43 +52,44 @@ export class ReadFence {
     return now < this.#until
   }
 
-  /** Catches up on missed removals, unless that is in progress already. Resolves when the fence is open again. */
+  /**
+   * Catches up on missed removals, unless that is in progress already. Resolves when the fence is open again, also if
+   * something else has suspended it meanwhile.
+   */
   resync (): Promise<void> {
-    if (this.#resyncing !== undefined) return this.#resyncing
-    const elapsed = this.#init.clock.now() - (this.#until - MAX_STANDSTILL)
-    return this.#suspendFor(() => this.#init.catchUp(elapsed))
+    if (this.#pending === 0) {
+      const elapsed = this.#init.clock.now() - (this.#until - MAX_STANDSTILL)
+      void this.#closeFor(() => this.#init.catchUp(elapsed))
+    }
+    return this.#reopened.promise
   }
 
-  /** Stops answering from memory until `work` is done. `work` must not reject. */
-  suspendFor (work: () => Promise<void>): Promise<void> {
-    // this process was frozen, and nothing has noticed that yet
-    if (this.#resyncing === undefined && !this.isOpen(this.#init.clock.now())) void this.resync()
-    return this.#suspendFor(work)
+  /** Closes the fence until `work` is done, which must not reject. Resolves as {@link resync} does. */
+  suspendFor (work: () => Promise<unknown>): Promise<void> {
+    // this process may have been frozen, which nothing has noticed yet
+    if (!this.isOpen(this.#init.clock.now())) void this.resync()
+    void this.#closeFor(work)
+    return this.#reopened.promise
   }
 
-  #suspendFor (work: () => Promise<void>): Promise<void> {
+  async #closeFor (work: () => Promise<unknown>): Promise<void> {
+    const { clock, catchUp, onLapse } = this.#init
     this.#until = -Infinity
     this.lapses++
-    this.#init.onLapse()
     this.#pending++
-    const resyncing = Promise.all([this.#resyncing, this.#finish(work)]).then(() => {})
-    this.#resyncing = resyncing
-    return resyncing
-  }
-
-  async #finish (work: () => Promise<void>): Promise<void> {
-    const { clock } = this.#init
+    onLapse()
     let since = clock.now()
     await work()
     // this process may have been frozen again meanwhile, so the answers that it got may be out of date
     while (clock.now() - since > LEASE) {
       const elapsed = clock.now() - since
       since = clock.now()
-      await this.#init.catchUp(elapsed)
+      await catchUp(elapsed)
     }
     if (--this.#pending > 0) return
-    this.#resyncing = undefined
-    if (this.#isRunning) this.#until = clock.now() + MAX_STANDSTILL
+    if (this.#timer !== undefined) this.#until = clock.now() + MAX_STANDSTILL
+    this.#reopened.resolve()
+    this.#reopened = Promise.withResolvers()
   }
 
   readonly #tick = (): void => {

@@ -76,10 +76,13 @@ export class RemovalLog {
 
   // ---- writing ----
 
-  /** Logs a removal that this member has not heard of before. */
-  add (announced: Announced, part: number = Part.invalidated): void {
+  /**
+   * Logs a removal that this member has not heard of before.
+   * @param digest - see {@link setDigest}, if there is no work to wait for
+   */
+  add (announced: Announced, part: number = Part.invalidated, digest = NaN): void {
     const now = this.#clock.now()
-    this.#byTicket.set(this.#byTicket.append(announced.ticket, now, part), DIGEST, NaN)
+    this.#byTicket.set(this.#byTicket.append(announced.ticket, now, part), DIGEST, digest)
     this.touch(announced, now)
     this.#entries.push({ at: now, announced })
     this.#count(announced.removal, 1)

@@ -67,7 +67,7 @@ export class Resync {
       })
     } else if (!this.#catchUp.isUpToDateWith(id)) {
       // it owns no keys: if it cannot be asked, this node drops nothing, as if it were still away
-      void this.fence.suspendFor(async () => { await within(clock, CLIENT_PATIENCE, this.#askReturned(id), () => {}) })
+      void this.fence.suspendFor(() => within(clock, CLIENT_PATIENCE, this.#askReturned(id), () => {}))
     }
   }
 

@@ -133,6 +133,18 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(true)
   })
 
+  it('a resync ends only when the fence is open, though it was suspended for something else meanwhile', async () => {
+    const { clock, fence, answer, mayAnswer } = start()
+    clock.standStill(60_000)
+    const isOpen = fence.resync().then(mayAnswer)
+    const other = Promise.withResolvers<void>()
+    void fence.suspendFor(() => other.promise)
+    answer()
+    await settled()
+    other.resolve()
+    expect(await isOpen).to.equal(true)
+  })
+
   it('one that is stopped while it asks does not answer afterwards', async () => {
     const { clock, fence, answer, mayAnswer } = start()
     clock.standStill(60_000)
