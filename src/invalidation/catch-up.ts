@@ -24,6 +24,7 @@ export class CatchUp {
   readonly #inProgress = new Map<string, Promise<void>>()
   /** The members that have reported which removals this node missed. */
   readonly #caughtUp = new Set<string>()
+  #joining: Promise<void> | undefined
   #startedAt = 0
   /** When this node met its first member. Before that, it had nobody to take values over from. */
   #firstMetAt: number | undefined
@@ -90,11 +91,25 @@ export class CatchUp {
     return this.#ports.view.others().every(id => this.#caughtUp.has(id))
   }
 
-  /** Resolves when {@link isComplete} holds, a member fails to answer, or TAKE_OVER_TIMEOUT has passed. */
-  async complete (): Promise<void> {
-    const { view, clock } = this.#ports
-    const asked = view.others().filter(id => !this.#caughtUp.has(id)).map(id => this.with(id))
-    if (asked.length > 0) await within(clock, TAKE_OVER_TIMEOUT, Promise.allSettled(asked), () => {})
+  /** Resolves when this node has caught up with these members, they fail to answer, or TAKE_OVER_TIMEOUT has passed. */
+  async complete (ids = this.#ports.view.others()): Promise<void> {
+    const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.with(id))
+    if (asked.length > 0) await within(this.#ports.clock, TAKE_OVER_TIMEOUT, Promise.allSettled(asked), () => {})
+  }
+
+  /**
+   * Like {@link complete}, for the members that own keys, if this node has just joined them. All callers share one
+   * promise, so that they go on in their order.
+   *
+   * @returns undefined = there is nothing to wait for
+   */
+  joining (): Promise<void> | undefined {
+    const { view, clock, isClientOnly } = this.#ports
+    if (this.#joining === undefined && clock.now() < (this.#firstMetAt ?? -Infinity) + JOIN_TIME) {
+      const behind = view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id))
+      if (behind.length > 0) this.#joining = this.complete(behind).then(() => { this.#joining = undefined })
+    }
+    return this.#joining
   }
 
   /**

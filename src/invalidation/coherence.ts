@@ -6,13 +6,13 @@ import { TakeOverCheck } from '../transfer/take-over-check.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { CatchUp } from './catch-up.js'
-import { Coordinator, removalOf } from './coordinator.js'
+import { Coordinator } from './coordinator.js'
 import { MissedRemovals } from './missed-removals.js'
 import { Notifier } from './notifier.js'
 import { RemovalLog } from './removal-log.js'
 import { Remover } from './remover.js'
 import { Resync } from './resync.js'
-import type { Setting } from '../rpc/messages/invalidation.js'
+import { SetGate } from './set-gate.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { Removal, Replacement } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
@@ -29,6 +29,7 @@ export class Coherence {
   readonly catchUp: CatchUp
   readonly resync: Resync
   readonly fence: ReadFence
+  readonly sets: SetGate
   readonly remover: Remover
   readonly takeOverCheck: TakeOverCheck
   readonly #ports: Ports
@@ -47,7 +48,8 @@ export class Coherence {
     this.catchUp = new CatchUp(ports, this.log, this.missed)
     this.resync = new Resync(ports, this.catchUp)
     this.fence = this.resync.fence
-    this.remover = new Remover(ports, this.log, this.notifier, this.coordinator, this.fence)
+    this.sets = new SetGate(clock, this.log, this.coordinator, this.catchUp, this.fence)
+    this.remover = new Remover(ports, this)
     this.takeOverCheck = new TakeOverCheck({ ...ports, recent: this.log })
   }
 
@@ -82,24 +84,9 @@ export class Coherence {
       answerers.on(kind, (peer, announced) => coordinator.onNotified(peer, announced))
     }
     answerers
-      .on(SET, (_peer, setting) => this.unlessOverdue(setting, () => coordinator.set(setting)))
-      .on(STORE, async (_peer, setting) => { await this.unlessOverdue(setting, () => coordinator.store(setting)) })
+      .on(SET, (_peer, setting) => this.sets.set(setting))
+      .on(STORE, (_peer, setting) => this.sets.store(setting))
       .on(CATCH_UP, (_peer, elapsed) => this.log.missedIn(elapsed))
-  }
-
-  /**
-   * Runs `store` for a set from another member. A member that was frozen resyncs first, and only removes the key if it
-   * was set or removed meanwhile, or if nobody can say: the value may be old.
-   */
-  unlessOverdue<T> ({ ticket, replacement, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
-    const since = this.#ports.clock.now()
-    if (this.fence.isOpen(since)) return store()
-    const { drops } = this.catchUp
-    const { group, key, tags } = replacement
-    return this.fence.resync().then<T | number>(() =>
-      drops === this.catchUp.drops && this.log.isCurrent(group, key, tags, since, new Set())
-        ? store()
-        : this.coordinator.remove(ticket, removalOf(replacement), hop))
   }
 
   /** Returns this node's log of removals, for processes that start after it has stopped. */

@@ -107,7 +107,8 @@ export class Coordinator {
     if (group === undefined) throw new GroupNotFoundError(name)
     if (part === undefined) this.apply(announced, true)
     else {
-      // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to store
+      // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to
+      //    store
       // the value instead of the owner
       this.#removals.touch(announced)
       group.invalidate(announced.removal)

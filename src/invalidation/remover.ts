@@ -19,6 +19,7 @@ import type { Notifier } from './notifier.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 import type { RemovalLog } from './removal-log.js'
+import type { SetGate } from './set-gate.js'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
@@ -47,23 +48,25 @@ interface RemovalBatch extends PromiseWithResolvers<void> {
   readonly callers: IsAbandoned[]
 }
 
+interface RemoverParts {
+  readonly log: RemovalLog
+  readonly notifier: Notifier
+  readonly coordinator: Coordinator
+  readonly fence: ReadFence
+  readonly sets: SetGate
+}
+
 export class Remover {
   readonly #ports: Ports
-  readonly #removals: RemovalLog
-  readonly #notifier: Notifier
-  readonly #coordinator: Coordinator
-  readonly #fence: ReadFence
+  readonly #parts: RemoverParts
   /** For each caller that waits, the function that rejects its call. */
   readonly #callers = new Set<(err: Error) => void>()
   /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
   #batches: Map<string, RemovalBatch> | undefined
 
-  constructor (ports: Ports, removals: RemovalLog, notifier: Notifier, coordinator: Coordinator, fence: ReadFence) {
+  constructor (ports: Ports, parts: RemoverParts) {
     this.#ports = ports
-    this.#removals = removals
-    this.#notifier = notifier
-    this.#coordinator = coordinator
-    this.#fence = fence
+    this.#parts = parts
   }
 
   /** Rejects the calls in progress, because a node without members would take them for complete. */
@@ -100,7 +103,7 @@ export class Remover {
         if (!this.#callers.delete(fail)) return
         stopListening()
         // even if the removal fails, this node drops its own copies
-        this.#coordinator.invalidate(removal)
+        this.#parts.coordinator.invalidate(removal)
         reject(err)
       }
       const succeed = (): void => {
@@ -115,7 +118,7 @@ export class Remover {
       this.#callers.add(fail)
       // without the resync: 1. this process was frozen, and the others declared it dead; 2. it uses its old ring to
       // remove keys that others own now
-      const done = this.#fence.isOpen(clock.now()) ? start() : this.#fence.resync().then(start)
+      const done = this.#parts.fence.isOpen(clock.now()) ? start() : this.#parts.fence.resync().then(start)
       done.then(succeed, fail)
       if (signal?.aborted === true) fail(abortReason(signal))
     })
@@ -141,7 +144,7 @@ export class Remover {
       return this.#remove(removal, isAbandoned)
     }
     // a get that this process makes next finds nothing old in memory
-    this.#coordinator.invalidate(removal)
+    this.#parts.coordinator.invalidate(removal)
     const owners = removal.kind === 'keys' && new Set(removal.keys.map(key => this.#ownerOf(key, removal.group)))
     const id = JSON.stringify({ ...removal, keys: owners && [...owners].sort() })
     const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
@@ -196,8 +199,8 @@ export class Remover {
     const announced = { ticket, removal: removalOf(replacement) }
     const task = this.#task(group, isAbandoned, async (id, hop) => {
       const setting = { ticket, replacement, hop }
-      if (wait === 'owner') return id === view.self ? this.#coordinator.store(setting) : this.#send(STORE, id, setting)
-      const digest = id === view.self ? this.#coordinator.set(setting) : this.#send(SET, id, setting)
+      if (wait === 'owner') return id === view.self ? this.#parts.sets.store(setting) : this.#send(STORE, id, setting)
+      const digest = id === view.self ? this.#parts.sets.set(setting) : this.#send(SET, id, setting)
       await this.#notifyRest(id, digest, announced)
     })
     await this.#atOwners(task, [key])
@@ -236,7 +239,7 @@ export class Remover {
   #askToRemove (id: string, hop: Hop, { ticket, removal }: Announced): Promise<number> {
     const { view, network } = this.#ports
     return id === view.self
-      ? this.#coordinator.remove(ticket, removal, hop)
+      ? this.#parts.coordinator.remove(ticket, removal, hop)
       : network.peer(id).call(removing(removal), { ticket, removal, hop }, PATIENTLY)
   }
 
@@ -275,13 +278,13 @@ export class Remover {
     const members = view.others()
     const applying = this.#applyHere(announced)
     if (applying !== undefined) await applying
-    if (digest !== digestOf([view.self, ...members])) await this.#notifier.notify(members, announced)
+    if (digest !== digestOf([view.self, ...members])) await this.#parts.notifier.notify(members, announced)
   }
 
   /** Does this node's part if the owner has not notified it, as when this node is not on the owner's ring. */
   #applyHere (announced: Announced): Promise<void> | undefined {
-    if (this.#removals.has(announced.ticket)) return undefined
-    return this.#coordinator.onNotified(this.#ports.view.self, announced)
+    if (this.#parts.log.has(announced.ticket)) return undefined
+    return this.#parts.coordinator.onNotified(this.#ports.view.self, announced)
   }
 
   // ---- whom to ask, and retries ----

@@ -1,10 +1,46 @@
-// In virtual time: new processes that have taken over values before they meet members whose logs of removals are full.
+// In virtual time: new processes, and the removals from before they joined.
 
 import { expect } from 'chai'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { CalmCluster, KEYS, SETTLED, overflowLog } from '../support/sim/calm-cluster.js'
 import { expectOutcome } from '../support/sim/scenario.js'
 import { replacementMeetsRemover } from '../support/sim/scenarios/transfers.js'
+import type { Versioned } from '../support/sim/origin.js'
+
+describe('a set at a member that has just joined', () => {
+  /** Returns as soon as the newcomer sees all members, which had removed the keys a moment before. */
+  async function join (): Promise<{ cluster: CalmCluster, values: Versioned[], reloads: () => Promise<number> }> {
+    const cluster = new CalmCluster(1)
+    const [a, b, c, newcomer] = cluster.nodes
+    cluster.start(a, b, c)
+    await cluster.run(SETTLED)
+    const values = await cluster.done(a.group.getMany(KEYS))
+    await cluster.done(a.group.removeMany(KEYS))
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => newcomer.core.view.size === 4)
+    const loads = (): number => [a, b, c, newcomer].reduce((sum, { group }) => sum + group.stats().loads, 0)
+    async function reloads (): Promise<number> {
+      await cluster.run(2_000)
+      const before = loads()
+      await cluster.done(b.group.getMany(KEYS))
+      return loads() - before
+    }
+    return { cluster, values, reloads }
+  }
+
+  it('is not undone by an earlier removal that the member hears of late', async () => {
+    const { cluster, values, reloads } = await join()
+    await cluster.done(Promise.all(KEYS.map((key, i) => cluster.nodes[3].group.set(key, values[i] as Versioned))))
+    expect(await reloads()).to.equal(0)
+  })
+
+  it('is undone by a removal that was called after it', async () => {
+    const { cluster, values, reloads } = await join()
+    const { group } = cluster.nodes[3]
+    await cluster.done(Promise.all([...KEYS.map((key, i) => group.set(key, values[i] as Versioned)), group.removeMany(KEYS)]))
+    expect(await reloads()).to.equal(KEYS.length)
+  })
+})
 
 describe('where logs of removals are full', () => {
   it('two newcomers that have found each other first take the values of those that they replace', async () => {

@@ -195,7 +195,7 @@ describe('a value to be set that lies at its owner while that is frozen', () => 
       coherence.start()
       clock.slept = MAX_STANDSTILL + 1
       const setting = { ticket: 7, replacement: REPLACEMENT, hop: 'owner' } as const
-      const served = coherence.unlessOverdue(setting, () => coherence.coordinator.set(setting))
+      const served = coherence.sets.set(setting)
       // for so long it goes on asking
       await clock.advance(CATCH_UP_TIMEOUT)
       await served

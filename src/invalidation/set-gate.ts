@@ -1,0 +1,67 @@
+// Holds a set back at its owner while that member is catching up on removals, and then decides whether the value may
+// still be stored.
+
+import { removalOf } from './coordinator.js'
+import { Part } from './removal-log.js'
+import type { Setting } from '../rpc/messages/invalidation.js'
+import type { Ticket } from '../rpc/wire/removal.js'
+import type { Clock } from '../util/clock.js'
+import type { CatchUp } from './catch-up.js'
+import type { Coordinator } from './coordinator.js'
+import type { ReadFence } from './read-fence.js'
+import type { RemovalLog } from './removal-log.js'
+
+export class SetGate {
+  readonly #clock: Clock
+  readonly #removals: RemovalLog
+  readonly #coordinator: Coordinator
+  readonly #catchUp: CatchUp
+  readonly #fence: ReadFence
+
+  constructor (clock: Clock, removals: RemovalLog, coordinator: Coordinator, catchUp: CatchUp, fence: ReadFence) {
+    this.#clock = clock
+    this.#removals = removals
+    this.#coordinator = coordinator
+    this.#catchUp = catchUp
+    this.#fence = fence
+  }
+
+  /** See {@link Coordinator.set}. */
+  set (setting: Setting): Promise<number> {
+    return this.#admit(setting, () => this.#coordinator.set(setting))
+  }
+
+  /** See {@link Coordinator.store}. */
+  async store (setting: Setting): Promise<void> {
+    await this.#admit(setting, () => this.#coordinator.store(setting))
+  }
+
+  /**
+   * Runs `store`, or only removes the key if the value may be old by now.
+   *
+   * A member that was frozen resyncs first. The set may have been waiting for long, so any removal of the value that it
+   * hears of meanwhile may be later than the set.
+   *
+   * A member that has just joined catches up first. Otherwise: 1. a key is removed; 2. this member joins, and stores a
+   * new value; 3. it hears of step 1, and drops that value. Here only a removal that reaches this member directly while
+   * the set waits counts as later.
+   */
+  #admit<T> ({ ticket, replacement, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
+    const since = this.#clock.now()
+    const isOpen = this.#fence.isOpen(since)
+    const waiting = isOpen ? this.#catchUp.joining() : this.#fence.resync()
+    if (waiting === undefined) return store()
+    const removals = this.#removals
+    const { position } = removals
+    const { drops } = this.#catchUp
+    return waiting.then<T | number>(() => {
+      const meanwhile = new Set(removals.ticketsSince(since, position))
+      const isEarlier = (other: Ticket): boolean =>
+        isOpen && !(meanwhile.has(other) && removals.partOf(other) === Part.invalidated)
+      const { group, key, tags } = replacement
+      return drops === this.#catchUp.drops && removals.isCurrent(group, key, tags, since, { has: isEarlier })
+        ? store()
+        : this.#coordinator.remove(ticket, removalOf(replacement), hop)
+    })
+  }
+}
