@@ -21,8 +21,8 @@ const LAYERS: readonly string[][] = [
   ['rpc/'],
   ['transport/'],
   ['cluster/membership/'],
-  ['cluster/ring/', 'store/'],
-  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'observability/usage/', 'util/'],
+  ['cluster/ring/', 'store/', 'observability/usage/'],
+  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'util/'],
   ['api/types/']
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */

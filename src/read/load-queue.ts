@@ -22,7 +22,7 @@ export interface QueuedLoad {
   /** Runs the load, which must call {@link LoadQueue.done} in a later tick. */
   run (): void
   /** Called instead of `run`. */
-  refuse (err: OverloadedError): void
+  refuse (err: Error): void
 }
 
 export class LoadQueue {

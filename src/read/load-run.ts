@@ -1,32 +1,19 @@
-// One run of a loader: its timeout, its signal, the context that it gets, and what is measured of it.
+// One run of a loader: its timeout, its signal, its values, and what is measured of it.
 
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError, messageOf, show } from '../api/errors.js'
-import { lifetime, tagsOption } from '../api/validation.js'
-import { LOAD, traced } from '../observability/tracing.js'
 import { MAX_TAGS, TTL_JITTER, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
-import type { LoadContext, ManyContext } from '../api/types/group.js'
 import type { Abortable } from '../util/abort-signal.js'
-import type { LoadReason } from './back-off.js'
-import type { Flight, FlightResult, OnResult } from './flights.js'
+import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
-
-/** The loader's work for one key. */
-export interface LoadTask<V> {
-  /** When this aborts, nobody wants the value any more, and `done` may never be called. */
-  readonly flight: Flight
-  readonly reason: LoadReason
-  /** Runs the loader in the async context that it is meant to see. */
-  readonly enter: (work: () => void) => void
-  readonly done: OnResult
-  /** Called when the loader's turn comes. @default this member's own stale value */
-  readonly previous?: () => LoadContext<V>['previous']
-}
 
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
 export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }
+
+/** What the loader has said about one key. */
+interface LoadedRow extends ValueOptions { value?: unknown, isError?: boolean }
 
 const NO_TAGS: readonly string[] = []
 
@@ -35,21 +22,11 @@ export function jittered (ttl: number, random: () => number): number {
   return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random())
 }
 
-/** Runs `work`, and publishes it as a load if loads are traced. */
-export function tracedLoad<V, R> (
-  group: GroupState<V>,
-  key: string,
-  keys: readonly string[] | undefined,
-  work: () => Promise<R>
-): Promise<R> {
-  if (!LOAD.start.hasSubscribers) return work()
-  return traced(LOAD, work, { group: group.name, key, ...keys && { keys }, isOwner: group.isOwner(key) })
-}
-
 export class LoadRun<V> {
   abortedWith: Error | undefined
   readonly #group: GroupState<V>
-  readonly #keys: readonly string[]
+  readonly keys: readonly string[]
+  readonly #rows = new Map<string, LoadedRow>()
   readonly #callers: Abortable
   readonly #begunAt: number
   /** Milliseconds that the loader took for each of its keys. */
@@ -62,8 +39,9 @@ export class LoadRun<V> {
   /** The caller must {@link call} the loader, and then {@link end} the run. */
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {
     this.#group = group
-    this.#keys = keys
+    this.keys = keys
     this.#callers = callers
+    for (const key of keys) this.#rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
     this.#begunAt = group.clock.now()
     this.#isNew = group.memory.roleOf(keys[0] as string) === undefined
     group.counts.loads++
@@ -78,13 +56,29 @@ export class LoadRun<V> {
     return this.#controller.signal
   }
 
+  /** Adds the signal to the loader's context. A loader may destructure that, so no function in it may need `this`. */
+  context<T extends object> (functions: T): T & { readonly signal: AbortSignal } {
+    return Object.assign(new WithSignal(this), functions)
+  }
+
+  /** @param key - as the loader names it: numeric ids stand for their decimal form */
+  rowOf (key: unknown): LoadedRow {
+    if (typeof key !== 'string' && typeof key !== 'number' && typeof key !== 'bigint') {
+      throw new TypeError(`loadMany: expected keys that are strings or numbers, got ${show(key)}`)
+    }
+    const row = this.#rows.get(String(key))
+    if (row !== undefined) return row
+    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.#group.name, `returned the key ${show(key)}, which was not asked for`)
+    return {}
+  }
+
   /**
    * Runs the loader until it settles, it times out, or all callers have left. A later result is ignored.
    * @throws what the loader throws, which may be anything
    */
   call<T> (loader: () => T | Promise<T>): Promise<T> {
     const { clock, cycles, settings: { loadTimeout } } = this.#group
-    const watched = cycles.begin(this.#keys)
+    const watched = cycles.begin(this.keys)
     let isOver = false
     return new Promise<T>((resolve, reject) => {
       const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
@@ -92,7 +86,7 @@ export class LoadRun<V> {
         isOver = true
         clock.clearTimeout(timer)
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
-        this.#took = (clock.now() - this.#begunAt) / this.#keys.length
+        this.#took = (clock.now() - this.#begunAt) / this.keys.length
         settle(outcome)
       }
       const fail = ending(reject)
@@ -115,11 +109,12 @@ export class LoadRun<V> {
     })
   }
 
-  /** @throws CodecError | ValueTooLargeError; LoadError if nobody wants the value any more */
-  encode (key: string, value: V, { ttl, tags = NO_TAGS }: ValueOptions): FlightResult {
+  /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
+  encode (key: string): FlightResult {
     const { name, encoder, settings, host } = this.#group
-    if (this.abortedWith !== undefined) throw new LoadError({ group: name, key, cause: this.abortedWith })
-    const bytes = encoder.encode(key, value)
+    let { value, isError, ttl, tags = NO_TAGS } = this.#rows.get(key) as LoadedRow
+    if (isError === true) throw new LoadError({ group: name, key, cause: value })
+    const bytes = encoder.encode(key, value as V)
     if (tags.length > MAX_TAGS) {
       const problem = `gave ${show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
@@ -131,27 +126,29 @@ export class LoadRun<V> {
   }
 
   /** @param hasValues - the run has brought some values in spite of its failure */
-  end (failure?: unknown, hasValues = false): void {
+  end (failure: { cause: unknown } | undefined, hasValues = false): void {
     const group = this.#group
     const { times, memory } = group
-    const key = this.#keys[0] as string
+    const key = this.keys[0] as string
     const now = group.clock.now()
     const { abortedWith } = this
     const failed = abortedWith === undefined ? 'error' : abortedWith instanceof TimeoutError ? 'timeout' : 'left'
     const outcome = failure === undefined ? 'ok' : failed
     let isNew = this.#isNew
-    if (outcome !== 'ok') {
+    if (failure !== undefined) {
       group.counts.loadErrors++
-      if (outcome !== 'left') times.failed(messageOf((failure as Error).cause ?? failure), now)
-      if (!hasValues) isNew = this.#keys.every(key => memory.roleOf(key) === undefined)
+      if (outcome !== 'left') times.failed(messageOf(failure.cause), now)
+      if (!hasValues) isNew = this.keys.every(key => memory.roleOf(key) === undefined)
     }
     times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, isNew)
     group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.#begunAt)
   }
 }
 
-// The contexts that loaders get. A loader may destructure its context, so no function in it needs `this`.
-
+/**
+ * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
+ * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
+ */
 class WithSignal {
   declare readonly signal: AbortSignal
   readonly #run: Pick<LoadRun<unknown>, 'signal'>
@@ -161,39 +158,9 @@ class WithSignal {
     Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
   }
 
-  /**
-   * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
-   * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each
-   * load.
-   */
   static readonly #SIGNAL: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
     get (this: WithSignal) { return this.#run.signal }
-  }
-}
-
-export class SingleContext<V> extends WithSignal implements LoadContext<V> {
-  declare readonly previous?: LoadContext<V>['previous']
-  readonly setTtl: LoadContext['setTtl']
-  readonly setTags: LoadContext['setTags']
-
-  constructor (run: LoadRun<V>, options: ValueOptions, previous?: LoadContext<V>['previous']) {
-    super(run)
-    if (previous !== undefined) this.previous = previous
-    this.setTtl = ms => { options.ttl = lifetime('setTtl', ms) }
-    this.setTags = tags => { options.tags = tagsOption('setTags', tags, Infinity) }
-  }
-}
-
-export class BatchContext<V> extends WithSignal implements ManyContext {
-  readonly setTtl: ManyContext['setTtl']
-  readonly setTags: ManyContext['setTags']
-
-  /** @param optionsOf - returns undefined for a key that was not asked for */
-  constructor (run: LoadRun<V>, optionsOf: (key: unknown) => ValueOptions | undefined) {
-    super(run)
-    this.setTtl = (key, ms) => { (optionsOf(key) ?? {}).ttl = lifetime('setTtl', ms) }
-    this.setTags = (key, tags) => { (optionsOf(key) ?? {}).tags = tagsOption('setTags', tags, Infinity) }
   }
 }

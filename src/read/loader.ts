@@ -1,52 +1,64 @@
-// Runs the application's loader, which may do anything: throw, throw a non-Error, hang, resolve after abort.
-// Whatever it does, the outcome is an encoded value or one typed error.
+// Runs the application's loader, which may do anything: throw, throw a non-Error, hang, resolve after abort. Whatever
+// it does, the outcome for each key is an encoded value or one typed error. `load` and the closures of `getOrSet` are
+// called for one key, `loadMany` for the keys of one round of the event loop.
 
-import { LoadError, isLoadFailure } from '../api/errors.js'
+import { isMap, isNativeError } from 'node:util/types'
+import { LoadError, show } from '../api/errors.js'
+import { lifetime, tagsOption } from '../api/validation.js'
+import { inNextRound } from '../util/clock.js'
 import { BackOff } from './back-off.js'
-import { BatchLoader } from './batch-loader.js'
-import { LoadQueue } from './load-queue.js'
-import { LoadRun, SingleContext, tracedLoad } from './load-run.js'
+import { LoadCalls } from './load-calls.js'
 import { warnOfForgottenReturn } from './loader-warnings.js'
-import type { LoadContext } from '../api/types/group.js'
-import type { FlightResult } from './flights.js'
+import type { LoadContext, ManyContext } from '../api/types/group.js'
 import type { GroupState } from './group-state.js'
-import type { QueuedLoad } from './load-queue.js'
-import type { LoadTask, ValueOptions } from './load-run.js'
+import type { LoadCall, LoadTask } from './load-calls.js'
+import type { LoadRun, ValueOptions } from './load-run.js'
 import type { GroupSettings } from './settings.js'
 
 /** The application's function for the value of one key. */
 export type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 
+/**
+ * Requests of other members are read a turn at a time. While some wait for their turn and each round brings new keys, a
+ * call of `loadMany` is put off, for at most this many rounds.
+ */
+const MAX_ROUNDS = 16
+
 export class Loader<V> {
   readonly backOff: BackOff<V>
   readonly #group: GroupState<V>
-  /**
-   * For `load`, and the closures of `getOrSet`. Calls of `loadMany` have their own, since a closure may wait for one.
-   */
-  readonly #queue: LoadQueue
-  readonly #batches: BatchLoader<V>
+  readonly #singles: LoadCalls<V>
+  /** Calls of `loadMany` have a queue of their own, because a closure of `getOrSet` may wait for one. */
+  readonly #batches: LoadCalls<V>
+  /** The latest call of `loadMany`, until it begins. */
+  #gathering: LoadCall<V> | undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {
     this.#group = group
     this.backOff = new BackOff(group, renew)
-    this.#queue = new LoadQueue(group.settings, group.clock)
-    this.#batches = new BatchLoader(group, this.#settle)
+    this.#singles = new LoadCalls(group, this.backOff)
+    this.#batches = new LoadCalls(group, this.backOff)
   }
 
   /** Call this after the loader was replaced: the failures and the queued loads of the previous one no longer count. */
   reconfigure (): void {
     for (const flight of this.#group.loads.all()) flight.isQueued = false
     this.backOff.stop()
-    this.#queue.runWaiting()
+    this.#singles.queue.runWaiting()
     this.#batches.queue.runWaiting()
   }
 
   /** Runs the group's loader for a task. It fails with LoadError, CodecError, ValueTooLargeError or OverloadedError. */
   load (task: LoadTask<V>): void {
-    const { load, loadMany, source } = this.#group.settings
-    if (load !== undefined) this.make(task, context => load(task.flight.key, context), {}, source)
-    else if (loadMany !== undefined && this.#admit(task)) this.#batches.add(task, loadMany)
+    const { load, loadMany, source, maxBatch } = this.#group.settings
+    const { key } = task.flight
+    if (load !== undefined) this.make(task, context => load(key, context), {}, source)
+    else if (loadMany !== undefined && this.#admit(task)) {
+      const call = this.#gathering
+      const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key)
+      this.#batches.add(hasRoom ? call : this.#gather(task, loadMany), task)
+    }
   }
 
   /**
@@ -56,54 +68,51 @@ export class Loader<V> {
    */
   make (task: LoadTask<V>, make: Make<V>, options: ValueOptions, source?: GroupSettings<V>['source']): void {
     if (!this.#admit(task)) return
-    const { flight } = task
-    const { clock } = this.#group
-    const settle = (result: FlightResult | undefined, err?: unknown): void => { this.#settle(task, result, err) }
-    const queued: QueuedLoad = {
-      run: () => {
-        const begunAt = clock.now()
-        const done = (result: FlightResult | undefined, err?: unknown): void => {
-          settle(result, err)
-          this.#queue.done(clock.now() - begunAt)
-        }
-        flight.isQueued = false
-        task.enter(() => {
-          tracedLoad(this.#group, flight.key, undefined, () => this.#run(task, make, { ...options }, source))
-            .then(done, (err: unknown) => { done(undefined, err) })
-        })
+    const group = this.#group
+    const { key } = task.flight
+    const call = this.#singles.create(task, false, {
+      invoke: run => {
+        const row = Object.assign(run.rowOf(key), options)
+        const previous = task.previous?.() ?? this.#previous(key)
+        return make(run.context({
+          ...previous && { previous },
+          setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
+          setTags: tags => { row.tags = tagsOption('setTags', tags, Infinity) }
+        } satisfies Omit<LoadContext<V>, 'signal'>))
       },
-      refuse: err => { settle(undefined, err) }
-    }
-    flight.isQueued = true
-    flight.whenAborted(() => { this.#queue.delete(queued) })
-    this.#queue.add(queued)
+      collect: (run, value) => {
+        if (value === undefined && source !== undefined) warnOfForgottenReturn(group.name, source)
+        run.rowOf(key).value = value
+      }
+    })
+    this.#singles.add(call, task)
+    this.#singles.queue.add(call)
   }
 
-  async #run (
-    { flight, previous }: LoadTask<V>,
-    make: Make<V>,
-    options: ValueOptions,
-    source: GroupSettings<V>['source']
-  ): Promise<FlightResult> {
-    const group = this.#group
-    const { key } = flight
-    const run = new LoadRun(group, [key], flight)
-    try {
-      let value
-      try {
-        value = await run.call(() => make(new SingleContext(run, options, previous?.() ?? this.#previous(key))))
-      } catch (cause) {
-        throw new LoadError({ group: group.name, key, cause })
-      }
-      if (value === undefined && source !== undefined) warnOfForgottenReturn(group.name, source)
-      for (let next; (next = group.round.giveWay(group.clock.now())) !== undefined;) await next
-      const result = run.encode(key, value, options)
-      run.end()
-      return result
-    } catch (err) {
-      run.end(err)
-      throw err
+  /** Opens a call of `loadMany`. It accepts keys until it begins, in the next round of the event loop or its turn. */
+  #gather (first: LoadTask<V>, loadMany: NonNullable<GroupSettings<V>['loadMany']>): LoadCall<V> {
+    const { clock, peers, settings } = this.#group
+    const call = this.#gathering = this.#batches.create(first, true, {
+      invoke: run => {
+        // a call that has begun holds its values
+        if (this.#gathering === call) this.#gathering = undefined
+        // the loader may have been replaced meanwhile
+        return (settings.loadMany ?? loadMany)([...run.keys], run.context({
+          setTtl: (key, ms) => { run.rowOf(key).ttl = lifetime('setTtl', ms) },
+          setTags: (key, tags) => { run.rowOf(key).tags = tagsOption('setTags', tags, Infinity) }
+        } satisfies Omit<ManyContext, 'signal'>))
+      },
+      collect: collectMany
+    })
+    let [rounds, size] = [0, 0]
+    const enqueue = (): void => {
+      if (peers.network.waiting > 0 && call.tasks.size > size && ++rounds < MAX_ROUNDS) {
+        size = call.tasks.size
+        inNextRound(clock, enqueue)
+      } else if (call.isOpen) this.#batches.queue.add(call)
     }
+    inNextRound(clock, enqueue)
+    return call
   }
 
   /** Builds a loader's `previous`, the value that it renews. The value is decoded only when the loader reads it. */
@@ -121,10 +130,22 @@ export class Loader<V> {
     done(undefined, isOfOtherKey ? new LoadError({ group: this.#group.name, key, cause: failure.cause }) : failure)
     return false
   }
+}
 
-  readonly #settle = ({ flight, reason, done }: LoadTask<V>, result: FlightResult | undefined, err?: unknown): void => {
-    if (result !== undefined) this.backOff.succeeded(flight.key)
-    else if (isLoadFailure(err) && flight.isUntouched) this.backOff.failed(flight.key, err, reason)
-    done(result, err)
+/** Puts what `loadMany` has returned into the rows of its keys. @throws TypeError when the result has another form */
+function collectMany<V> (run: LoadRun<V>, many: unknown): void {
+  const { keys } = run
+  const isList = Array.isArray(many)
+  if (isList && many.length !== keys.length) {
+    throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
+  }
+  if (!isList && !isMap(many)) {
+    throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
+  }
+  for (const [key, value] of many.entries()) {
+    const row = run.rowOf(isList ? keys[key as number] : key)
+    row.value = value
+    // isNativeError() also recognises an Error from another realm, as test runners have them
+    row.isError = value instanceof Error || isNativeError(value)
   }
 }

@@ -14,7 +14,7 @@ import type { Abortable } from '../util/abort-signal.js'
 import type { LoadReason } from './back-off.js'
 import type { Flight, FlightResult, OnResult } from './flights.js'
 import type { GroupState } from './group-state.js'
-import type { LoadTask } from './load-run.js'
+import type { LoadTask } from './load-calls.js'
 import type { PreviousValues } from './peers.js'
 
 /**

@@ -18,7 +18,7 @@ import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { Abortable } from '../util/abort-signal.js'
 import type { Flight, FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
-import type { LoadTask } from './load-run.js'
+import type { LoadTask } from './load-calls.js'
 import type { Loader } from './loader.js'
 
 export class RemoteLoaders<V> {

@@ -37,6 +37,45 @@ describe('getMany and getManySettled', () => {
     expect([await gets, origin.loads.length]).to.deep.equal([[v1, [v1, v2], [v2, v3], v3], 3])
   })
 
+  it('keep the other values of a request when one of its keys is removed on the way', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, b } = await cluster.group()
+    const keys = cluster.keys(4, 'b') as [string, ...string[]]
+    await b.getMany(keys)
+    const release = cluster.hold('b', 'a')
+    const getting = a.getMany(keys)
+    await sleep()
+    const removing = a.remove(keys[0])
+    await sleep()
+    release()
+    await Promise.all([getting, removing])
+    expect(keys.map(key => a.peek(key) !== undefined)).to.deep.equal([false, true, true, true])
+  })
+
+  it('get the hits of a request while its misses load, which takes no second request', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, b } = await cluster.group({ load: key => sleep(10).then(() => key) })
+    const keys = cluster.keys(3, 'b') as [string, string, string]
+    await b.get(keys[1])
+    const getting = a.getMany(keys)
+    await sleep()
+    expect(keys.map(key => a.peek(key))).to.deep.equal([undefined, keys[1], undefined])
+    // from now on nothing that the asker sends arrives
+    const release = cluster.hold('a', 'b')
+    expect(await getting.finally(release)).to.deep.equal(keys)
+  })
+
+  it('abort only the loads of a request that no later caller has joined', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const origin = new CountingOrigin({ isSlow: true })
+    const { a } = await cluster.group({ load: origin.load })
+    const keys = cluster.keys(2, 'b') as [string, string]
+    const [impatient, patient] = [rejection(a.getMany(keys, { timeout: 100 })), a.get(keys[1])]
+    await impatient
+    await origin.finish()
+    expect([await patient, origin.aborted]).to.deep.equal(['v2', [true, false]])
+  })
+
   it('fail for the keys that fail, while the other keys go on and are kept', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const [good, bad, slow] = cluster.keys(3, 'b') as [string, string, string]

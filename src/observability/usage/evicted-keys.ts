@@ -1,6 +1,8 @@
 // Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values
 // that it has just evicted.
 
+import { hash32 } from '../../cluster/ring/hash-ring.js'
+
 /** Slots for hashes of keys: 64 KiB, and only in a group that evicts values. */
 const SLOTS = 8_192
 /**
@@ -51,10 +53,7 @@ export class EvictedKeys {
   }
 }
 
-/** FNV-1a, stirred once more. 0 stands for an empty slot. */
+/** 0 stands for an empty slot. */
 function hashOf (key: string): number {
-  let hash = 0x811c9dc5
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
-  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d)
-  return hash ^ (hash >>> 13) || 1
+  return hash32(key) | 0 || 1
 }
