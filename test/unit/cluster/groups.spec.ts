@@ -13,7 +13,7 @@ import type { GroupTerms } from '../../../src/read/peers.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`)
 const ownersIn = (view: View, group?: string): string[] => [...new Set(KEYS.map(key => (group === undefined ? view : view.ringOf(group)).owner(key) ?? 'nobody'))].sort()
-const told = (id: string, ...groups: string[]): ReturnType<typeof record> => record(id, { groups: groups.map(tagOf).join('') })
+const announcing = (id: string, ...groups: string[]): ReturnType<typeof record> => record(id, { groups: groups.map(tagOf).join('') })
 const terms = (hasLoader: boolean, ttl = Infinity): GroupTerms => ({ hasLoader, ttl, staleWhileRevalidate: 0, staleIfError: 0, copies: 1, format: 'messagepack' })
 const pages = (terms: GroupTerms): Map<string, { terms: GroupTerms }> => new Map([['pages', { terms }]])
 
@@ -27,7 +27,7 @@ function reports (view: View, change: () => unknown): boolean {
 describe('the keys of a group', () => {
   it('are those of the members that have it, each key the first one\'s in its order', () => {
     const view = new View(A, { groups: pages(terms(true)) })
-    for (const member of [record(A), told(B, 'jobs'), told(C, 'jobs', 'pages')]) view.put(member)
+    for (const member of [record(A), announcing(B, 'jobs'), announcing(C, 'jobs', 'pages')]) view.put(member)
     expect([ownersIn(view), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([[A, B, C], [A, C], [B, C]])
     for (const key of KEYS) expect(view.ringOf('pages').owners(key, 3)).to.deep.equal(view.ring.owners(hash32(key), 3).filter(id => id !== B))
     expect(ownersIn(view, 'nobody has it')).to.deep.equal(['nobody'])
@@ -37,40 +37,40 @@ describe('the keys of a group', () => {
     const view = viewOf(A, B)
     const ring = view.ringOf('pages')
     const before = ring.current
-    view.put(told(C, 'jobs'))
+    view.put(announcing(C, 'jobs'))
     expect(ring.current).to.equal(before)
     view.remove(B)
     expect([before.size, ring.current.size]).to.deep.equal([2, 1])
   })
 
-  it('are also those of members that do not tell which groups they have, as of an older version', () => {
+  it('are also those of members that do not announce which groups they have, as of an older version', () => {
     const view = viewOf(A, B)
-    view.put(told(C))
+    view.put(announcing(C))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
   })
 
-  it('are not those of such a member that says that it has it not, until it asks for a value', () => {
+  it('are not those of such a member that says that it lacks it, until it asks for a value', () => {
     const view = viewOf(A, B)
     view.begin('pages')
     expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([true, [A], [A, B]])
     expect([reports(view, () => { view.askedBy(B, 'jobs') }), reports(view, () => { view.askedBy(B, 'pages') }), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([false, true, false, [A, B]])
   })
 
-  it('are also those of members that were there when this one began it, until they say that they have it not, and once they tell it', () => {
+  it('are also those of members that were there when this one began it, until they say that they lack it, and once they announce it', () => {
     const view = viewOf(A)
-    view.put(told(B))
+    view.put(announcing(B))
     view.begin('pages')
-    view.put(told(C))
+    view.put(announcing(C))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
     expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages')]).to.deep.equal([true, false, [A]])
-    for (const id of [B, C]) expect(view.put(told(id, 'pages'))).to.include({ groupsChanged: true, ringChanged: false })
+    for (const id of [B, C]) expect(view.put(announcing(id, 'pages'))).to.include({ groupsChanged: true, ringChanged: false })
     // asked before it began it, it is answered late
     expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages')]).to.deep.equal([false, [A, B, C]])
   })
 
-  it('are told in few bytes, and not at all where even these are too many: then a member is taken to have each group', () => {
+  it('are announced in few bytes, and not at all where even these are too many: then a member is taken to have each group', () => {
     const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `a group with a long name ${i}`)
-    const long = { ...told(A, ...names(1_000)), name: 'é'.repeat(127) }
+    const long = { ...announcing(A, ...names(1_000)), name: 'é'.repeat(127) }
     expect(encodeRecord(long).byteLength).to.be.lessThan(MAX_RECORD_BYTES * 0.6)
     expect(decodeRecord(encodeRecord(long))).to.deep.equal(long)
     const encoded = (count: number): string | undefined => encodeGroups(names(count).map(name => [name, { terms: terms(true) }]))
@@ -133,7 +133,7 @@ describe('the keys of a group that some members load', () => {
     for (const member of [record(A), saying(B, true, 60_000), saying(C, false)]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([B])
     expect(view.ringOf('pages').loadedUnder('k')?.ttl).to.equal(60_000)
-    view.put(told(C, 'pages'))
+    view.put(announcing(C, 'pages'))
     expect(ownersIn(view, 'pages')).to.deep.equal([B, C])
   })
 
@@ -147,14 +147,14 @@ describe('the keys of a group that some members load', () => {
 
   it('are everybody\'s where nobody loads it, or is known to', () => {
     const view = new View(A, { groups: pages(terms(false)) })
-    for (const member of [record(A), saying(B, false), told(C, 'pages')]) view.put(member)
+    for (const member of [record(A), saying(B, false), announcing(C, 'pages')]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B, C])
     expect(view.ringOf('pages').loadedUnder(KEYS.find(key => view.ringOf('pages').owner(key) === B) ?? '')).to.equal(undefined)
   })
 
   it('are not those of a member that announces no terms, and has answered that there is no value, whatever it asks for', () => {
     const view = viewOf(A)
-    view.put(told(B, 'pages'))
+    view.put(announcing(B, 'pages'))
     expect([reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([true, false, false, [A]])
     view.put(saying(B, true))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
@@ -168,7 +168,7 @@ describe('the keys of a group that some members load', () => {
 
   it('have values that others load for a member to keep only as long as it owns them', () => {
     const view = new View(A, { groups: pages(terms(false)) })
-    for (const member of [record(A), told(B), { ...saying(C, true), weight: 0 }]) view.put(member)
+    for (const member of [record(A), announcing(B), { ...saying(C, true), weight: 0 }]) view.put(member)
     view.begin('pages')
     expect([view.ringOf('pages').loaders(), view.ringOf('pages').loaders(B), view.ringOf('pages').mayLoad()]).to.deep.equal([[C], [C], [B, C]])
     view.put(saying(B, true))

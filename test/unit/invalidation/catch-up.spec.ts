@@ -19,7 +19,7 @@ function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & { groups: { 
 }
 
 describe('catching up with a member', () => {
-  it('takes in what it says was missed, in its order', async () => {
+  it('applies the reported removals in their order', async () => {
     const { network, learnt, catchUp } = start()
     network.onCatchUp = async () => [announced(keys('k', 'l')), announced({ kind: 'tag', group: 'other', tag: 't' }), announced(keys('m'))]
     await catchUp.after('b', 5)
@@ -30,7 +30,7 @@ describe('catching up with a member', () => {
     const { network, groups, catchUp } = start()
     network.onCatchUp = async () => 'all'
     await catchUp.after('b', 5)
-    expect([groups.g.done, groups.other.done]).to.deep.equal([['forget all'], ['forget all']])
+    expect([groups.g.done, groups.other.done]).to.deep.equal([['invalidate all'], ['invalidate all']])
   })
 
   it('ends the leases it granted when it drops everything, and has missed nothing then: there is no end to it otherwise', async () => {
@@ -64,7 +64,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 20000'])
   })
 
-  it('asks whom it never heard of at its start for all that is remembered: what it took over since may have been removed there before', async () => {
+  it('asks a member that it did not meet at its start for the whole log: what it took over since may have been removed there before', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
     catchUp.start()
@@ -135,7 +135,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up c 10'])
   })
 
-  it('asks once at a time, however many wait, and anew afterwards', async () => {
+  it('asks once at a time, however many wait, and again afterwards', async () => {
     const { network, catchUp } = start()
     const answer = Promise.withResolvers<[]>()
     network.onCatchUp = () => answer.promise
@@ -162,7 +162,7 @@ describe('catching up with a member', () => {
     expect([learnt, clock.timers]).to.deep.equal([['k'], 0])
   })
 
-  it('does not forget what an answer says that comes too late: it was given up by then', async () => {
+  it('ignores an answer that comes after the timeout', async () => {
     const { clock, network, learnt, catchUp } = start()
     const answer = Promise.withResolvers<Announced[]>()
     network.onCatchUp = () => answer.promise

@@ -1,4 +1,4 @@
-// What a process asks of the others that was frozen, and perhaps given up by them meanwhile.
+// What a process asks of the others that was frozen, and perhaps declared dead by them meanwhile.
 
 import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
@@ -13,7 +13,7 @@ import type { Announced, Replacement } from '../../../src/rpc/wire/removal.js'
 
 const FROZEN = 10_000
 
-describe('a process that wants to take values up', () => {
+describe('a process that wants to take values over', () => {
   /** b refuses at once to say what was missed, until `from`. */
   const begin = (from: number) => {
     const { clock, network, coherence } = fixture(['b', 'me'])
@@ -65,7 +65,7 @@ describe('a process that wakes', () => {
     expect(isBack()).to.equal(true)
     const first = Number(asked('b')[0]?.split(' ')[2])
     expect(asked('b').map(what => Number(what.split(' ')[2]) - first)).to.deep.equal([0, 200, 400, 600, 800])
-    expect(group.done).to.deep.equal(['detach all', 'forget k'])
+    expect(group.done).to.deep.equal(['detach all', 'invalidate k'])
     coherence.stop()
   })
 
@@ -73,11 +73,11 @@ describe('a process that wakes', () => {
     const { clock, group, network, isBack, asked, coherence } = await wake(CATCH_UP_TIMEOUT + 1_000)
     await clock.advance(CATCH_UP_TIMEOUT)
     expect(isBack()).to.equal(true)
-    expect(group.done).to.include('forget all')
-    expect(group.done).to.not.include('forget k')
+    expect(group.done).to.include('invalidate all')
+    expect(group.done).to.not.include('invalidate k')
     expect(network.done).to.include('revoke')
     await clock.advance(2_000)
-    expect(group.done).to.include('forget k')
+    expect(group.done).to.include('invalidate k')
     const { length } = asked('b')
     expect(network.done).to.not.include('ping b')
     await clock.advance(LEASE)
@@ -93,7 +93,7 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  describe('and finds nobody who could tell what it missed', () => {
+  describe('and finds nobody who could say what it missed', () => {
     /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
     const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
       const { clock, network, group, coherence } = fixture(['b', 'me'])
@@ -114,7 +114,7 @@ describe('a process that wakes', () => {
       expect(await wakeAlone(async (clock, network) => {
         network.gone.add('b')
         await clock.sleep(FROZEN)
-      })).to.include('forget all')
+      })).to.include('invalidate all')
     })
 
     it('does so when the goodbye of the last one is the first that it hears', async () => {
@@ -122,7 +122,7 @@ describe('a process that wakes', () => {
         const asleep = clock.sleep(FROZEN)
         sayGoodbye(network, coherence)
         await asleep
-      })).to.include('forget all')
+      })).to.include('invalidate all')
     })
 
     it('keeps everything when it was alone before', async () => {
@@ -134,7 +134,7 @@ describe('a process that wakes', () => {
     })
   })
 
-  it('stays in touch with those that may have given it up, so that they tell it what is removed until it is a member again', async () => {
+  it('stays in contact with those that may have declared it dead, so that they notify it of removals until it is a member again', async () => {
     const { clock, network, coherence } = await wake(0)
     const pings = (): number => network.done.filter(what => what === 'ping b').length
     for (let passed = LEASE / 2; passed <= REJOIN_TIME; passed += LEASE / 2) {
@@ -180,10 +180,10 @@ class Freezing extends FakeClock {
   }
 }
 
-describe('a value to be set that lies at its owner while that is frozen', () => {
+describe('a set that waits at a frozen owner', () => {
   const cases: Array<[string, () => Promise<Announced[] | 'all'>, boolean]> = [
-    ['is stored when nobody else has seen to it', async () => [], true],
-    ['is not stored when another owner has seen to it meanwhile', async () => [{ ticket: 7, removal: keys('k') }], false],
+    ['is stored when nobody else has completed it', async () => [], true],
+    ['is not stored when another owner has completed it meanwhile', async () => [{ ticket: 7, removal: keys('k') }], false],
     ['is not stored when too much was missed to say', async () => 'all', false],
     ['is not stored when nobody can be asked', () => Promise.reject(new Error('no answer')), false]
   ]
@@ -206,8 +206,8 @@ describe('a value to be set that lies at its owner while that is frozen', () => 
   }
 })
 
-describe('a removal under way when the node stops', () => {
-  it('is rejected: a node without members has nobody to tell, which is not to pass for having told everybody', async () => {
+describe('a removal in progress when the node stops', () => {
+  it('is rejected: a node without members has nobody to notify, which must not count as success', async () => {
     const { network, coherence } = fixture(['b', 'me'])
     network.onRemove = () => new Promise(() => {})
     coherence.start()

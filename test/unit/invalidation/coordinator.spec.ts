@@ -17,25 +17,25 @@ const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !
 const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 describe('an owner that is asked to remove', () => {
-  it('forgets first, then tells everybody, and answers with the digest of who has confirmed, itself included', async () => {
+  it('invalidates first, then notifies everybody, and answers with the digest of those that have acknowledged, itself included', async () => {
     const { clock, network, group, log, coordinator } = start('me', 'b', 'c')
-    network.onForget = id => {
-      expect(group.done).to.deep.equal(['forget k'])
+    network.onNotify = id => {
+      expect(group.done).to.deep.equal(['invalidate k'])
       return id === 'c' ? Promise.reject(new Error('no stream')) : Promise.resolve()
     }
     const digest = coordinator.remove(7, keys('k'), 'owner')
     await clock.advance(MAX_STANDSTILL)
     expect(await digest).to.equal(digestOf(['me', 'b']))
-    expect([...new Set(network.done)]).to.deep.equal(['forget b 7', 'forget c 7', 'cut c'])
+    expect([...new Set(network.done)]).to.deep.equal(['notify b 7', 'notify c 7', 'cut c'])
     expect(log.missedIn(0)).to.deep.equal([{ ticket: 7, removal: keys('k') }])
     expect(log.has(7)).to.equal(true)
   })
 
-  it('forgets its copies once more where the key has gone to a member that had not heard yet', async () => {
+  it('invalidates its copies once more where the key has gone to a member that had not heard yet', async () => {
     const { network, group, coordinator } = start('me', 'b')
-    network.onForget = async () => { network.owner = () => 'b' }
+    network.onNotify = async () => { network.owner = () => 'b' }
     await coordinator.remove(7, keys('k'), 'owner')
-    expect(group.done).to.deep.equal(['forget k', 'forget copies k'])
+    expect(group.done).to.deep.equal(['invalidate k', 'invalidate copies k'])
   })
 
   it('does so once when it is asked twice: the answer is the same', async () => {
@@ -43,17 +43,17 @@ describe('an owner that is asked to remove', () => {
     const both = [coordinator.remove(7, keys('k'), 'owner'), coordinator.remove(7, keys('k'), 'owner')]
     expect(new Set(await Promise.all(both))).to.deep.equal(new Set([digestOf(['me', 'b'])]))
     await coordinator.remove(8, keys('k'), 'owner')
-    expect(network.done).to.deep.equal(['forget b 7', 'forget b 8'])
+    expect(network.done).to.deep.equal(['notify b 7', 'notify b 8'])
     expect(group.done).to.have.length(2)
   })
 
-  it('but is not, in its own view, has the one that is see to it as well, once, and cannot say who was told', async () => {
+  it('but is not the owner in its own view forwards the removal once, and cannot say who was notified', async () => {
     const { network, coordinator } = start('b', 'me')
     expect(await coordinator.remove(7, keys('k', 'l'), 'owner')).to.equal(0)
-    expect(network.done).to.have.members(['forget b 7', 'remove b forwarded k,l'])
+    expect(network.done).to.have.members(['notify b 7', 'remove b forwarded k,l'])
     network.done.length = 0
     await coordinator.remove(8, keys('k'), 'forwarded')
-    expect(network.done, 'forwarded to it: never forwarded again').to.deep.equal(['forget b 8'])
+    expect(network.done, 'forwarded to it: never forwarded again').to.deep.equal(['notify b 8'])
   })
 
   it('may be asked again when it failed', async () => {
@@ -66,14 +66,14 @@ describe('an owner that is asked to remove', () => {
 
   it('knows from the beginning to the end that what others had may have been removed', async () => {
     const { clock, network, log, coordinator } = start('me', 'b')
-    const confirmed = Promise.withResolvers<void>()
-    network.onForget = () => confirmed.promise
+    const acknowledged = Promise.withResolvers<void>()
+    network.onNotify = () => acknowledged.promise
     const removed = coordinator.remove(7, keys('k'), 'owner')
     const begun = clock.now()
     expect([mayBeRemoved(log, 'k', begun), mayBeRemoved(log, 'other', begun)]).to.deep.equal([true, false])
     clock.jump(5)
     expect(mayBeRemoved(log, 'k', clock.now())).to.equal(false)
-    confirmed.resolve()
+    acknowledged.resolve()
     await removed
     expect(mayBeRemoved(log, 'k', clock.now())).to.equal(true)
   })
@@ -81,25 +81,25 @@ describe('an owner that is asked to remove', () => {
   it('removes in a group that it does not have, too: others may have it', async () => {
     const { network, coordinator } = start('me', 'b')
     expect(await coordinator.remove(7, { kind: 'all', group: 'unknown' }, 'owner')).to.equal(digestOf(['me', 'b']))
-    expect(network.done).to.deep.equal(['forget b 7'])
+    expect(network.done).to.deep.equal(['notify b 7'])
   })
 })
 
 describe('an owner that is asked to set', () => {
-  it('forgets, stores, tells everybody, and keeps the value when it is itself told of that', async () => {
+  it('invalidates, stores, notifies everybody, and keeps the value when it is itself notified of that', async () => {
     const { network, group, coordinator } = start('me', 'b')
-    network.onForget = async () => {
+    network.onNotify = async () => {
       await settled()
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     }
     expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(digestOf(['me', 'b']))
-    expect(group.done).to.deep.equal(['forget k', 'store k'])
+    expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
   it('stores once when it is asked twice', async () => {
     const { group, coordinator } = start('me', 'b')
     await Promise.all([coordinator.set({ ticket: 7, replacement, hop: 'owner' }), coordinator.set({ ticket: 7, replacement, hop: 'owner' })])
-    expect(group.done).to.deep.equal(['forget k', 'store k'])
+    expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
   it('but is not, in its own view, passes it on, once', async () => {
@@ -107,10 +107,10 @@ describe('an owner that is asked to set', () => {
     expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
     await coordinator.set({ ticket: 8, replacement, hop: 'forwarded' })
-    expect(group.done).to.deep.equal(['forget k', 'store k', 'forget copies k'])
+    expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
-  it('stores the value although it was told of the removal before: by an owner that has gone since', async () => {
+  it('stores the value although it was notified of the removal before: by an owner that has gone since', async () => {
     const { group, coordinator } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     await coordinator.onNotified('b', { ticket: 8, removal: keys('another') })
@@ -119,7 +119,7 @@ describe('an owner that is asked to set', () => {
   })
 
   for (const [what, removal] of [['key', keys('k')], ['tag', { kind: 'tag', group: 'g', tag: 't' }], ['group', { kind: 'all', group: 'g' }]] as const) {
-    it(`stores nothing when its ${what} has been removed since it was told: another owner had stored it`, async () => {
+    it(`stores nothing when its ${what} has been removed since it was notified: another owner had stored it`, async () => {
       const { network, group, coordinator } = start('me', 'b')
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await coordinator.onNotified('b', { ticket: 8, removal })
@@ -128,7 +128,7 @@ describe('an owner that is asked to set', () => {
     })
   }
 
-  it('stores nothing when others have seen to it without it: what it would store may have been removed since', async () => {
+  it('stores nothing when others have completed the set without it: what it would store may have been removed since', async () => {
     const { network, group, coordinator, missed } = start('me', 'b')
     missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
     group.done.length = 0
@@ -136,7 +136,7 @@ describe('an owner that is asked to set', () => {
     expect(group.done).to.not.include('store k')
     await coordinator.set({ ticket: 8, replacement, hop: 'owner' })
     expect(group.done).to.include('store k')
-    expect(network.done).to.include('forget b 8')
+    expect(network.done).to.include('notify b 8')
   })
 
   it('says so when it does not have the group', () => {
@@ -145,25 +145,25 @@ describe('an owner that is asked to set', () => {
   })
 })
 
-describe('a member that is told of a removal', () => {
-  it('forgets, and confirms at once when who told it is whom it would ask', async () => {
+describe('a member that is notified of a removal', () => {
+  it('invalidates, and acknowledges at once if the sender is the owner on its ring', async () => {
     const { network, group, coordinator } = start('b', 'me', 'c')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
-    expect([group.done, network.done]).to.deep.equal([['forget k'], []])
+    expect([group.done, network.done]).to.deep.equal([['invalidate k'], []])
   })
 
-  it('ends its streams to holders that are no members, unless they are told', async () => {
+  it('ends its streams to holders that are no members, unless they are notified', async () => {
     const { network, coordinator } = start('b', 'me', 'c')
     network.held.set('x', Infinity)
     network.strangers.add('x')
     await coordinator.remove(7, keys('k'), 'forwarded')
-    expect(network.done).to.have.members(['forget b 7', 'forget c 7', 'forget x 7'])
+    expect(network.done).to.have.members(['notify b 7', 'notify c 7', 'notify x 7'])
     network.done.length = 0
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
     expect(network.done).to.deep.equal(['part with x'])
   })
 
-  it('ends its streams to those who are not told, before it confirms, once for each removal', async () => {
+  it('ends its streams to those who are not notified, before it acknowledges, once for each removal', async () => {
     const { network, coordinator, missed } = start('b', 'me', 'c')
     network.strangers.add('x')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
@@ -175,49 +175,49 @@ describe('a member that is told of a removal', () => {
     expect(network.done).to.deep.equal(['part with x', 'part with x'])
   })
 
-  it('late, with many others, tells whom it would ask only of those that one has not heard of', async () => {
+  it('late, with many others, notifies the owner only of those that the owner has not heard of', async () => {
     const { network, missed } = start('b', 'me', 'c')
     const reported = Array.from({ length: 200 }, (_, i) => ({ ticket: i, removal: keys(`k${i}`) }))
     network.onCatchUp = async () => reported.slice(1)
     missed.apply(reported, 'c')
     await settled()
-    expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.deep.equal(['catch-up b', 'forget b 0'])
+    expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.deep.equal(['catch-up b', 'notify b 0'])
   })
 
-  it('late tells all that have not heard of it, where it may concern keys of theirs', async () => {
+  it('late notifies all that have not heard of it, where it may concern keys of theirs', async () => {
     for (const removal of [{ kind: 'tag', group: 'g', tag: 't' }, { kind: 'all', group: 'g' }] as const) {
       const { network, missed } = start('b', 'me', 'c', 'd')
       network.onCatchUp = async id => id === 'b' ? [{ ticket: 7, removal }] : []
       missed.apply([{ ticket: 7, removal }], 'c')
       await settled()
-      expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.have.members(['catch-up b', 'catch-up d', 'forget d 7'])
+      expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.have.members(['catch-up b', 'catch-up d', 'notify d 7'])
     }
   })
 
-  it('late passes it on to whom it would ask, unless that one told it, and, as the owner, to those who have copies from it', () => {
+  it('late passes it on to the owner, unless the owner reported it, and, as the owner, to those who have copies from it', () => {
     const { network, missed } = start('b', 'me', 'c')
     missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
     missed.apply([{ ticket: 8, removal: keys('k') }], 'b')
-    expect(network.done).to.deep.equal(['forget b 7'])
+    expect(network.done).to.deep.equal(['notify b 7'])
     const next = start('b', 'c', 'me')
     next.missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
-    expect(next.network.done, 'who comes after that one').to.deep.equal(['forget c 7'])
+    expect(next.network.done, 'who comes after that one').to.deep.equal(['notify c 7'])
     const mine = start('me', 'b', 'c')
     for (const id of ['b', 'c']) mine.network.held.set(id, Infinity)
     mine.missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
-    expect(mine.network.done).to.deep.equal(['forget b 7'])
+    expect(mine.network.done).to.deep.equal(['notify b 7'])
   })
 
-  it('forgets again what was removed after a value that came to be set late', async () => {
+  it('invalidates again what was removed after a value that came to be set late', async () => {
     const { group, coordinator, missed } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
     await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
     expect(group.done.at(-1)).to.equal('store k')
     missed.apply([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }], 'b')
-    expect(group.done.at(-1)).to.equal('forget k')
+    expect(group.done.at(-1)).to.equal('invalidate k')
   })
 
-  it('does not forget a newer value when it is told of these two once more', async () => {
+  it('does not invalidate a newer value when these two are reported once more', async () => {
     const { group, coordinator, missed } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
     await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
@@ -228,87 +228,87 @@ describe('a member that is told of a removal', () => {
     expect(group.done).to.deep.equal(done)
   })
 
-  it('tells whom it would ask, when that is somebody else, before it confirms', async () => {
+  it('notifies the owner on its ring before it acknowledges, if that is not the sender', async () => {
     const { network, coordinator } = start('b', 'me', 'c')
-    const confirmed = Promise.withResolvers<void>()
-    network.onForget = () => confirmed.promise
-    const told = coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
-    const watched = watch(Promise.resolve(told))
+    const acknowledged = Promise.withResolvers<void>()
+    network.onNotify = () => acknowledged.promise
+    const notified = coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
+    const watched = watch(Promise.resolve(notified))
     await settled()
-    expect([network.done, watched.isOver]).to.deep.equal([['forget b 7'], false])
-    confirmed.resolve()
-    await told
+    expect([network.done, watched.isOver]).to.deep.equal([['notify b 7'], false])
+    acknowledged.resolve()
+    await notified
   })
 
-  it('tells everybody else when it is itself the owner, in its own view', async () => {
+  it('notifies everybody else when it is itself the owner, in its own view', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
-    expect(network.done).to.deep.equal(['forget c 7'])
+    expect(network.done).to.deep.equal(['notify c 7'])
   })
 
-  it('knows until all it has to tell have confirmed that what they had may have been removed', async () => {
+  it('knows until all it has to notify have acknowledged that what they had may have been removed', async () => {
     for (const ring of [['me', 'b', 'c'], ['c', 'b', 'me']]) {
       const { clock, network, log, coordinator } = start(...ring)
-      const confirmed = Promise.withResolvers<void>()
-      network.onForget = () => confirmed.promise
-      const told = coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
+      const acknowledged = Promise.withResolvers<void>()
+      network.onNotify = () => acknowledged.promise
+      const notified = coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await settled()
       clock.jump(5)
       expect(mayBeRemoved(log, 'k', clock.now())).to.equal(false)
-      confirmed.resolve()
-      await told
+      acknowledged.resolve()
+      await notified
       expect(mayBeRemoved(log, 'k', clock.now())).to.equal(true)
     }
   })
 
-  it('tells everybody else when it may have been the owner a moment ago', async () => {
+  it('notifies everybody else when it may have been the owner a moment ago', async () => {
     const { network, coordinator } = start('b', 'me', 'c')
     network.wasOwner = true
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
-    expect(network.done).to.deep.equal(['forget c 7'])
+    expect(network.done).to.deep.equal(['notify c 7'])
   })
 
-  it('tells those that have joined in the last seconds: the owner may not know them', async () => {
+  it('notifies those that have joined in the last seconds: the owner may not know them', async () => {
     const { clock, network, coordinator } = start('b', 'me', 'c', 'd')
     coordinator.onJoin('c')
     await clock.advance(LEASE - 1)
     coordinator.onJoin('d')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
-    expect(network.done).to.deep.equal(['forget c 7', 'forget d 7'])
+    expect(network.done).to.deep.equal(['notify c 7', 'notify d 7'])
     await clock.advance(1)
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    expect(network.done.slice(2)).to.deep.equal(['forget d 8'])
+    expect(network.done.slice(2)).to.deep.equal(['notify d 8'])
   })
 
   for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
-    it(`tells everybody else of a removal of the kind '${removal.kind}': everybody owns something`, async () => {
+    it(`notifies everybody else of a removal of the kind '${removal.kind}': everybody owns something`, async () => {
       const { network, coordinator } = start('b', 'me', 'c')
       await coordinator.onNotified('b', { ticket: 7, removal })
-      expect(network.done).to.deep.equal(['forget c 7'])
+      expect(network.done).to.deep.equal(['notify c 7'])
     })
   }
 
-  it('a second time forgets copies again, and waits for nobody: who told it may be waiting for it', async () => {
+  it('a second time invalidates copies again, and waits for nobody: the sender may be waiting for it', async () => {
     const { network, group, coordinator } = start('me', 'b', 'c')
-    network.onForget = () => new Promise(() => {})
+    network.onNotify = () => new Promise(() => {})
     const first = watch(Promise.resolve(coordinator.onNotified('b', { ticket: 7, removal: keys('k') })))
     await coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
-    expect([first.isOver, group.done, network.done]).to.deep.equal([false, ['forget k', 'forget copies k'], ['forget c 7']])
+    expect([first.isOver, group.done, network.done]).to.deep.equal([false, ['invalidate k', 'invalidate copies k'], ['notify c 7']])
   })
 
-  it('that is then asked to see to the same removal does not begin again', async () => {
+  it('that is then asked to coordinate the same removal does not begin again', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(await coordinator.remove(7, keys('k'), 'owner')).to.equal(digestOf(['me', 'b', 'c']))
-    expect(network.done).to.deep.equal(['forget c 7'])
+    expect(network.done).to.deep.equal(['notify c 7'])
   })
 })
 
-describe('two members that see to one removal and tell each other', () => {
-  it('do not wait for each other for ever', async () => {
+describe('two members that coordinate one removal and notify each other', () => {
+  it('do not wait for each other forever', async () => {
     const [a, b] = [start('me', 'other'), start('me', 'other')]
-    a.network.onForget = async () => b.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
-    b.network.onForget = async () => a.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    a.network.onNotify = async () => b.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    b.network.onNotify = async () => a.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
     const removals = [a, b].map(({ coordinator }) => coordinator.remove(7, { kind: 'all', group: 'g' }, 'forwarded'))
     const watched = removals.map(watch)
     await settled()

@@ -26,16 +26,16 @@ export class FakeNetwork implements ClusterView, Others {
   readonly gone = new Set<string>()
   /** Who is no member, but has a stream. */
   readonly strangers = new Set<string>()
-  /** What happened, as 'forget b 7', 'cut b'. */
+  /** What happened, as 'notify b 7', 'cut b'. */
   readonly done: string[] = []
   /** How old the contact had to be that was cut last. */
   cutSince: number | undefined
-  /** What members do when they are told of a removal, or asked to see to one. */
-  onForget: (id: string) => Promise<void> = async () => {}
+  /** What members do when they are notified of a removal, or asked to coordinate one. */
+  onNotify: (id: string) => Promise<void> = async () => {}
   onRemove: (id: string) => Promise<number> = async () => digestOf(this.ring)
   onSet: (id: string) => Promise<number> = async () => digestOf(this.ring)
-  /** An owner has seen to it, and tells this node as one of its members. */
-  onTold: (from: string, ticket: Ticket, removal: Removal) => Promise<void> = async () => {}
+  /** An owner has completed it, and notifies this node as one of its members. */
+  onOwnerDone: (from: string, ticket: Ticket, removal: Removal) => Promise<void> = async () => {}
   onCatchUp: (id: string) => Promise<Announced[] | 'all'> = async () => []
 
   constructor (...ring: string[]) {
@@ -82,17 +82,17 @@ export class FakeNetwork implements ClusterView, Others {
       case 'ping': return void this.done.push(`ping ${id}`)
       case 'store': return void this.done.push(`store ${id} ${hop} ${replacement?.key}`)
       case 'forget':
-        this.done.push(`forget ${id} ${ticket}`)
-        return this.onForget(id)
+        this.done.push(`notify ${id} ${ticket}`)
+        return this.onNotify(id)
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
         return this.onCatchUp(id)
       case 'remove':
       case 'set': {
-        const told = removal ?? keys(replacement?.key ?? '')
-        this.done.push(`${kind} ${id} ${hop} ${textOf(told)}`)
+        const notified = removal ?? keys(replacement?.key ?? '')
+        this.done.push(`${kind} ${id} ${hop} ${textOf(notified)}`)
         const digest = await (kind === 'set' ? this.onSet(id) : this.onRemove(id))
-        await this.onTold(id, ticket as Ticket, told)
+        await this.onOwnerDone(id, ticket as Ticket, notified)
         return digest
       }
       default: throw new Error(`nobody asks for ${kind} here`)
@@ -115,13 +115,13 @@ export const announced = (removal: Removal): Announced => ({ ticket: ++tickets, 
 
 export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g', keys })
 
-/** A group that only remembers what it was told. */
+/** A group that only remembers what it was notified. */
 export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
 
-  invalidate (removal: Removal): void { this.done.push(`forget ${textOf(removal)}`) }
-  invalidateCopies (removal: Removal): void { this.done.push(`forget copies ${textOf(removal)}`) }
+  invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
+  invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   replicated (): undefined {}
 
   store ({ key }: Replacement): void { this.done.push(`store ${key}`) }

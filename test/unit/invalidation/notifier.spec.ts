@@ -12,17 +12,17 @@ const start = (...ring: string[]): Fixture => fixture(ring)
 const never = (): Promise<never> => new Promise(() => {})
 const fail = async (): Promise<never> => { throw new Error('no stream') }
 
-describe('telling members of a removal', () => {
-  it('is over when all have confirmed, and says who did', async () => {
+describe('notifying members of a removal', () => {
+  it('is over when all have acknowledged, and says who did', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c')
-    const confirmed = Promise.withResolvers<void>()
-    network.onForget = id => id === 'b' ? Promise.resolve() : confirmed.promise
-    const told = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    const acknowledged = Promise.withResolvers<void>()
+    network.onNotify = id => id === 'b' ? Promise.resolve() : acknowledged.promise
+    const notified = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await settled()
-    expect([network.done, watched.isOver]).to.deep.equal([['forget b 7', 'forget c 7'], false])
-    confirmed.resolve()
-    expect([...await told]).to.deep.equal(['b', 'c'])
+    expect([network.done, watched.isOver]).to.deep.equal([['notify b 7', 'notify c 7'], false])
+    acknowledged.resolve()
+    expect([...await notified]).to.deep.equal(['b', 'c'])
     expect(clock.timers).to.equal(0)
   })
 
@@ -30,92 +30,92 @@ describe('telling members of a removal', () => {
     expect([...await start('me').notifier.notify([], { ticket: 7, removal: keys('k') })]).to.deep.equal([])
   })
 
-  it('waits out the lease of one that cannot be told, to the millisecond, having cut it off first', async () => {
+  it('waits out the lease of one that cannot be notified, to the millisecond, having cut it off first', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    network.onForget = fail
+    network.onNotify = fail
     network.held.set('b', 3_000)
-    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await clock.advance(MAX_STANDSTILL)
     expect(network.done.at(-1)).to.equal('cut b')
     await clock.advance(2_999 - MAX_STANDSTILL)
     expect(watched.isOver).to.equal(false)
     await clock.advance(1)
-    expect([...await told]).to.deep.equal([])
+    expect([...await notified]).to.deep.equal([])
   })
 
-  it('tells one again whose stream broke, for the time that a standstill may take, and not longer: without a lease it has no copy it may serve', async () => {
+  it('notifies one again whose stream broke, for the time that a standstill may take, and not longer: without a lease it has no copy it may serve', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c')
     let failures = 3
-    network.onForget = id => id === 'b' || failures-- > 0 ? fail() : Promise.resolve()
+    network.onNotify = id => id === 'b' || failures-- > 0 ? fail() : Promise.resolve()
     clock.jump(10_000)
     network.held.set('b', 10_000)
-    const told = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    const notified = notifier.notify(['b', 'c'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await clock.advance(MAX_STANDSTILL / 2)
     expect([watched.isOver, failures]).to.deep.equal([false, -1])
     await clock.advance(MAX_STANDSTILL / 2)
-    expect([...await told]).to.deep.equal(['c'])
-    expect([network.done.at(-1), network.cutSince], 'contact from before it was told').to.deep.equal(['cut b', 10_000])
-    expect(network.done.filter(done => done === 'forget b 7')).to.have.length.within(5, 10)
+    expect([...await notified]).to.deep.equal(['c'])
+    expect([network.done.at(-1), network.cutSince], 'contact from before it was notified').to.deep.equal(['cut b', 10_000])
+    expect(network.done.filter(done => done === 'notify b 7')).to.have.length.within(5, 10)
   })
 
-  it('counts one that is certainly dead as one that has confirmed, lease or not', async () => {
+  it('counts one that is certainly dead as one that has acknowledged, lease or not', async () => {
     const { network, notifier } = start('me', 'b')
-    network.onForget = fail
+    network.onNotify = fail
     network.gone.add('b')
     network.held.set('b', 1e9)
     expect([...await notifier.notify(['b'], { ticket: 7, removal: keys('k') })]).to.deep.equal(['b'])
-    expect(network.done).to.deep.equal(['forget b 7'])
+    expect(network.done).to.deep.equal(['notify b 7'])
   })
 
-  it('waits out the lease of one that was found dead before, and does not answer now: it may have been started anew', async () => {
+  it('waits out the lease of one that was found dead before, and does not answer now: it may have been started again', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    network.onForget = never
+    network.onNotify = never
     network.gone.add('b')
     network.held.set('b', 3_000)
-    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await clock.advance(2_999)
     expect(watched.isOver).to.equal(false)
     await clock.advance(1)
-    expect([...await told]).to.deep.equal([])
+    expect([...await notified]).to.deep.equal([])
   })
 
   it('gives a silent one without a lease the time that a standstill may take, then cuts it off', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    network.onForget = never
-    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    network.onNotify = never
+    const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await clock.advance(MAX_STANDSTILL - 1)
-    expect([watched.isOver, network.done]).to.deep.equal([false, ['forget b 7']])
+    expect([watched.isOver, network.done]).to.deep.equal([false, ['notify b 7']])
     await clock.advance(1)
-    expect([...await told]).to.deep.equal([])
-    expect(network.done).to.deep.equal(['forget b 7', 'cut b'])
+    expect([...await notified]).to.deep.equal([])
+    expect(network.done).to.deep.equal(['notify b 7', 'cut b'])
   })
 
-  it('waits for a slow one for as long as it is in touch, and takes its confirmation then', async () => {
+  it('waits for a slow one for as long as it is in contact, and takes its acknowledgement then', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    const confirmed = Promise.withResolvers<void>()
-    network.onForget = () => confirmed.promise
+    const acknowledged = Promise.withResolvers<void>()
+    network.onNotify = () => acknowledged.promise
     const lease = new Lease('b', LEASE)
     network.leases.set('b', lease)
-    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
+    const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     for (let now = 0; now < 5 * LEASE; now += 1_000) {
       await clock.advance(1_000)
       lease.until = clock.now() + LEASE
     }
-    expect(network.done).to.deep.equal(['forget b 7'])
-    confirmed.resolve()
-    expect([...await told]).to.deep.equal(['b'])
+    expect(network.done).to.deep.equal(['notify b 7'])
+    acknowledged.resolve()
+    expect([...await notified]).to.deep.equal(['b'])
   })
 
   it('waits for one that is silent until a lease after its last contact', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    network.onForget = never
+    network.onNotify = never
     network.held.set('b', LEASE)
-    const told = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
-    const watched = watch(told)
+    const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
+    const watched = watch(notified)
     await clock.advance(2_000)
     network.held.set('b', 2_000 + LEASE)
     await clock.advance(LEASE - 1)
@@ -124,28 +124,28 @@ describe('telling members of a removal', () => {
     expect(watched.isOver).to.equal(true)
   })
 
-  it('after a change of the ring, waits a lease from there for one that cannot be told: it may have copies of the owner before', async () => {
+  it('after a change of the ring, waits a lease from there for one that cannot be notified: it may have copies of the owner before', async () => {
     const { clock, network, notifier } = start('me', 'b')
-    network.onForget = fail
+    network.onNotify = fail
     clock.jump(10_000)
     notifier.onRingChange()
     clock.jump(1_000)
-    const told = watch(notifier.notify(['b'], { ticket: 7, removal: keys('k') }))
+    const notified = watch(notifier.notify(['b'], { ticket: 7, removal: keys('k') }))
     await clock.advance(LEASE - 1_001)
-    expect(told.isOver).to.equal(false)
+    expect(notified.isOver).to.equal(false)
     await clock.advance(1)
-    expect(told.isOver).to.equal(true)
+    expect(notified.isOver).to.equal(true)
   })
 
   it('waits for several at a time, not for one after the other', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c', 'd')
-    network.onForget = fail
+    network.onNotify = fail
     for (const [id, until] of [['b', 1_000], ['c', 2_000], ['d', 3_000]] as const) network.held.set(id, until)
-    const told = watch(notifier.notify(['b', 'c', 'd'], { ticket: 7, removal: keys('k') }))
+    const notified = watch(notifier.notify(['b', 'c', 'd'], { ticket: 7, removal: keys('k') }))
     await clock.advance(2_999)
-    expect(told.isOver).to.equal(false)
+    expect(notified.isOver).to.equal(false)
     await clock.advance(1)
-    expect(told.isOver).to.equal(true)
+    expect(notified.isOver).to.equal(true)
   })
 })
 
@@ -155,7 +155,7 @@ describe('who is notified of a removal', () => {
     network.held.set('c', 5).set('former', 5).set('me', 5)
     await coordinator.remove(7, keys('k'), 'owner')
     await coordinator.onNotified('c', { ticket: 8, removal: keys('k') })
-    expect(network.done).to.deep.equal(['forget b 7', 'forget c 7', 'forget former 7', 'forget b 8', 'forget former 8'])
+    expect(network.done).to.deep.equal(['notify b 7', 'notify c 7', 'notify former 7', 'notify b 8', 'notify former 8'])
   })
 })
 

@@ -62,7 +62,7 @@ describe('whether this process may answer from memory:', () => {
     expect([mayAnswer(), clock.timers]).to.deep.equal([false, 0])
   })
 
-  it('a standstill that is just short enough is nothing', async () => {
+  it('yes, after a freeze that is just short enough', async () => {
     const { clock, asked, mayAnswer } = start()
     clock.standStill(MAX_STANDSTILL - 1)
     expect(mayAnswer()).to.equal(true)
@@ -85,7 +85,7 @@ describe('whether this process may answer from memory:', () => {
     expect([MAX_STANDSTILL - 1, MAX_STANDSTILL].map(ms => fence.isOpen(clock.now() + ms))).to.deep.equal([true, false])
   })
 
-  it('it finds out by itself that it stood still, if nobody asks', async () => {
+  it('it finds out by itself that it was frozen, if nobody asks', async () => {
     const { clock, asked, lapses, answer, mayAnswer } = start()
     clock.standStill(60_000)
     await clock.advance(MAX_STANDSTILL / 4)
@@ -95,7 +95,7 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(true)
   })
 
-  it('all who wait wait for the same', async () => {
+  it('all callers wait for the same resync', async () => {
     const { clock, fence, asked, answer } = start()
     clock.standStill(60_000)
     const waits = [fence.resync(), fence.resync()]
@@ -106,7 +106,7 @@ describe('whether this process may answer from memory:', () => {
     await Promise.all(waits)
   })
 
-  it('one that stands still again while it asks asks again: what it heard is old', async () => {
+  it('one that is frozen again during a resync asks again: what it heard is old', async () => {
     const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
     const resynced = fence.resync()

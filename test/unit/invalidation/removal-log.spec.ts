@@ -21,12 +21,12 @@ function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number
 const many = (count: number): Removal => keys(...Array.from({ length: count }, (_, i) => `${i}`))
 
 describe('the log of removals', () => {
-  it('has nothing to tell when nothing was removed, however long ago', () => {
+  it('has nothing to report when nothing was removed, however long ago', () => {
     const { missed } = start()
     expect([missed(0), missed(1e9), missed(Infinity)]).to.deep.equal([[], [], []])
   })
 
-  it('tells what came in the time asked for and two leases before it, oldest first, to the millisecond', () => {
+  it('reports what came in the time asked for and two leases before it, oldest first, to the millisecond', () => {
     const { clock, log, missed } = start()
     log.add(announced(keys('a')))
     clock.jump(100)
@@ -57,7 +57,7 @@ describe('the log of removals', () => {
     expect(missed(0)).to.deep.equal(['tag one too many'])
   })
 
-  it('holds so many bytes of them, and forgets the older half of what is more', () => {
+  it('holds so many bytes of them, and drops the older half when it has more', () => {
     const { clock, log, missed } = start()
     const long = (i: number): Removal => keys(`${i}`.padEnd(65_535, '.'))
     const fitting = Math.floor(MAX_LOGGED_BYTES / (2 * 65_535))
@@ -102,7 +102,7 @@ describe('the log of removals', () => {
     expect(missed(MAX_LOGGED_REMOVALS / 2 + 1)).to.equal('all')
   })
 
-  it('holds nothing that is much older than anybody asks for: who was away for longer is told "all"', () => {
+  it('holds nothing that is much older than anybody asks for: who was away for longer gets "all"', () => {
     const { clock, log, missed } = start()
     const [old, kept] = [announced(keys('old')), announced(keys('kept'))]
     log.add(old)

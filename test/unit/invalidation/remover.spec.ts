@@ -15,7 +15,7 @@ interface Start { clock: FakeClock, network: FakeNetwork, group: FakeGroup, remo
 function start (...ring: string[]): Start {
   const { clock, network, group, coherence, coordinator, remover } = fixture(ring)
   coherence.fence.isOpen = () => true
-  network.onTold = async (from, ticket, removal) => coordinator.onNotified(from, { ticket, removal })
+  network.onOwnerDone = async (from, ticket, removal) => coordinator.onNotified(from, { ticket, removal })
   const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
   return {
     clock,
@@ -25,7 +25,7 @@ function start (...ring: string[]): Start {
     set: () => remover.set(replacement, 'all'),
     stop: () => { remover.stop() },
     // without tickets, which are random
-    verbs: () => network.done.map(line => line.replace(/^(forget \w+) .*/, '$1'))
+    verbs: () => network.done.map(line => line.replace(/^(notify \w+) .*/, '$1'))
   }
 }
 
@@ -43,33 +43,33 @@ function loseOwner (network: FakeNetwork, ...ring: string[]): void {
 }
 
 describe('removing for a caller of this node', () => {
-  it('asks the owner, and nobody else when that told just the members that this node knows', async () => {
+  it('asks the owner, and nobody else when that notified just the members that this node knows', async () => {
     const { remove, group, verbs } = start('b', 'me', 'c')
     await remove(keys('k', 'l'))
     expect(verbs()).to.deep.equal(['remove b owner k,l'])
-    expect(group.done).to.deep.equal(['forget k,l'])
+    expect(group.done).to.deep.equal(['invalidate k,l'])
   })
 
-  it('forgets what is here when the owner does not know this node, and sees that whom it would ask forgets', async () => {
+  it('invalidates here when the owner does not know this node, and notifies the owner on its ring', async () => {
     const { remove, network, group, verbs } = start('b', 'me')
-    network.onTold = async () => {}
+    network.onOwnerDone = async () => {}
     await remove(keys('k'))
-    expect([group.done, verbs()]).to.deep.equal([['forget k', 'forget copies k'], ['remove b owner k', 'forget b']])
+    expect([group.done, verbs()]).to.deep.equal([['invalidate k', 'invalidate copies k'], ['remove b owner k', 'notify b']])
   })
 
-  it('tells its members itself when the owner has other ones, or cannot say', async () => {
+  it('notifies its members itself when the owner has other ones, or cannot say', async () => {
     for (const digest of [0, digestOf(['me', 'b'])]) {
       const { remove, network, verbs } = start('b', 'me', 'c')
       network.onRemove = async () => digest
       await remove(keys('k'))
-      expect(verbs()).to.deep.equal(['remove b owner k', 'forget b', 'forget c'])
+      expect(verbs()).to.deep.equal(['remove b owner k', 'notify b', 'notify c'])
     }
   })
 
-  it('sees to it itself when it is the owner', async () => {
+  it('coordinates it itself when it is the owner', async () => {
     const { remove, group, verbs } = start('me', 'b', 'c')
     await remove(keys('k'))
-    expect([group.done, verbs()]).to.deep.equal([['forget k'], ['forget b', 'forget c']])
+    expect([group.done, verbs()]).to.deep.equal([['invalidate k'], ['notify b', 'notify c']])
   })
 
   it('makes one request to the owner for many keys, and as many more as frames hold so many keys', async () => {
@@ -99,17 +99,17 @@ describe('removing for a caller of this node', () => {
     network.gone.add('b')
     network.onRemove = async id => id === 'b' ? fail() : digestOf(network.ring)
     await remove(keys('k'))
-    expect(verbs()).to.deep.equal(['remove b owner k', 'remove c forwarded k', 'forget b'])
+    expect(verbs()).to.deep.equal(['remove b owner k', 'remove c forwarded k', 'notify b'])
   })
 
-  it('is this node\'s affair where neither the owner nor its successor has the group', async () => {
+  it('is coordinated here if neither the owner nor its successor has the group', async () => {
     const { remove, set, network, group, verbs } = start('b', 'c', 'me')
     network.onRemove = network.onSet = async () => { throw new GroupNotFoundError('g') }
     await remove(keys('k'))
-    expect(verbs()).to.deep.equal(['remove b owner k', 'remove c forwarded k', 'forget b', 'forget c'])
+    expect(verbs()).to.deep.equal(['remove b owner k', 'remove c forwarded k', 'notify b', 'notify c'])
     network.done.length = 0
     await set()
-    expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'forget b', 'forget c'])
+    expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'notify b', 'notify c'])
     expect(group.done.at(-2)).to.match(/store/)
   })
 
@@ -159,7 +159,7 @@ describe('removing for a caller of this node', () => {
       const { remove, network, group } = start('b', 'me', 'c')
       await remove(removal)
       expect(network.done.filter(line => line.startsWith('remove'))).to.have.members([`remove b forwarded ${text}`, `remove c forwarded ${text}`])
-      expect(group.done[0]).to.equal(`forget ${text}`)
+      expect(group.done[0]).to.equal(`invalidate ${text}`)
     })
 
     it(`asks for a removal of the kind '${removal.kind}' nobody again but who was not reached; who is dead or off the ring has nothing any more`, async () => {
@@ -180,23 +180,23 @@ describe('removing for a caller of this node', () => {
 })
 
 describe('setting for a caller of this node', () => {
-  it('asks the owner, and forgets what is here', async () => {
+  it('asks the owner, and invalidates what is here', async () => {
     const { set, group, verbs } = start('b', 'me', 'c')
     await set()
-    expect([verbs(), group.done]).to.deep.equal([['set b owner k'], ['forget k']])
+    expect([verbs(), group.done]).to.deep.equal([['set b owner k'], ['invalidate k']])
   })
 
   it('stores the value here when this node is the owner', async () => {
     const { set, group, verbs } = start('me', 'b')
     await set()
-    expect([verbs(), group.done]).to.deep.equal([['forget b'], ['forget k', 'store k']])
+    expect([verbs(), group.done]).to.deep.equal([['notify b'], ['invalidate k', 'store k']])
   })
 
-  it('tells the members that the owner does not have', async () => {
+  it('notifies the members that the owner does not have', async () => {
     const { set, network, verbs } = start('b', 'me', 'c')
     network.onSet = async () => 0
     await set()
-    expect(verbs()).to.deep.equal(['set b owner k', 'forget b', 'forget c'])
+    expect(verbs()).to.deep.equal(['set b owner k', 'notify b', 'notify c'])
   })
 
   it('goes to the next owner when the dead one is off the ring by then: its successor would not answer for the key', async () => {
@@ -213,7 +213,7 @@ describe('setting for a caller of this node', () => {
       return digestOf(network.ring)
     }
     await set()
-    expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'forget b'])
+    expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'notify b'])
   })
 
   it('gives up in the end with an OwnerUnreachableError that has the last failure', async () => {

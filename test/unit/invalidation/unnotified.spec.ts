@@ -1,4 +1,4 @@
-// Whose streams end because they are told of no removals, or did not confirm one.
+// Whose streams end because they are notified of no removals, or did not acknowledge one.
 
 import { expect } from 'chai'
 import { View } from '../../../src/cluster/view.js'
@@ -19,21 +19,21 @@ async function setUp (): Promise<{ pair: RpcPair, view: View }> {
 }
 
 describe('a peer with a stream', () => {
-  it('that is no member is parted with', async () => {
+  it('that is no member loses it', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
     endUnnotifiedStreams({ view, network: peers }, true)
     expect([peers.asked().map(({ id }) => id), peers.peer(far).openSince]).to.deep.equal([[], Infinity])
   })
 
-  it('that is a member is not', async () => {
+  it('that is a member keeps it', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     view.put({ id: far, name: 'far', weight: 1, state: 'alive', incarnation: 0, since: 0, addresses: [] })
     endUnnotifiedStreams({ view, network: peers }, true)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
   })
 
-  it('that may hold a copy is told, and not parted with until its lease has ended', async () => {
+  it('that may hold a copy is notified, and keeps it until its lease has ended', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     endUnnotifiedStreams({ view, network: peers }, true)
@@ -43,7 +43,7 @@ describe('a peer with a stream', () => {
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([])
   })
 
-  it('that may hold a copy is parted with when only members are told', async () => {
+  it('that may hold a copy loses its streams when only members are notified', async () => {
     const { pair: { near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     endUnnotifiedStreams({ view, network: peers }, false)
@@ -51,10 +51,10 @@ describe('a peer with a stream', () => {
   })
 })
 
-describe('a member that did not confirm a removal', () => {
-  const reason = new Error('it did not confirm')
+describe('a member that did not acknowledge a removal', () => {
+  const reason = new Error('it did not acknowledge')
 
-  it('is in touch no more', async () => {
+  it('is in contact no more', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } } } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     await clock.advance(2_000)
@@ -62,7 +62,7 @@ describe('a member that did not confirm a removal', () => {
     expect(peers.peer(far).openSince).to.equal(Infinity)
   })
 
-  it('stays in touch where that began after the removal did', async () => {
+  it('stays in contact where that began after the removal did', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } } } = await setUp()
     peers.peer(FAR).endStreams(new Error('they were apart'))
     await clock.advance(1_000)
