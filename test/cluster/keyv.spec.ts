@@ -265,7 +265,7 @@ describe('groupcache/keyv', () => {
     await keyv.set('k', 1)
     expect(await other.get('k')).to.equal(1)
     expect(await new Keyv({ store: store(1), namespace: 'other' }).get('k')).to.equal(1)
-    expect((await warned)[0].message).to.match(/several Keyvs share a store, and so the namespace "other"/)
+    expect((await warned)[0].message).to.match(/several Keyvs share a store, and so all use the namespace "other"/)
   })
 
   for (const [version, Version] of [['5', Keyv5 as unknown as typeof Keyv], ['6', Keyv]] as Array<[string, typeof Keyv]>) {

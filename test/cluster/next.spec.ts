@@ -8,14 +8,14 @@ import { mock } from 'node:test'
 import { pause, systemClock } from '../../src/util/clock.js'
 import { ReadFence } from '../../src/invalidation/read-fence.js'
 import { cacheHandlerOf } from '../../src/integrations/next/cache-handler.js'
-import { BuildSite, Site } from '../../src/integrations/next/entries.js'
+import { BuildSite } from '../../src/integrations/next/build-site.js'
+import { Site } from '../../src/integrations/next/site.js'
 import { useCacheHandlerOf } from '../../src/integrations/next/use-cache-handler.js'
 import { createTestCluster, type TestCluster } from '../../src/integrations/testing/index.js'
 import { patch } from '../support/patch.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
-import type { NextCacheHandler, CacheControl, FoundPage, UseCacheEntry } from '../../src/integrations/next/cache-handler.js'
-import type { UseCacheHandler } from '../../src/integrations/next/use-cache-handler.js'
+import type { NextCacheHandler, CacheControl, FoundPage, UseCacheEntry, UseCacheHandler } from '../../src/integrations/next/types.js'
 
 const PAGE = { kind: 'APP_PAGE', isFallback: false }
 const FOR_EVER: CacheControl = { revalidate: false, expire: 31_536_000 }
@@ -390,11 +390,11 @@ describe('groupcache/next', () => {
     })
 
     it('hears of it though the clock of the other one was set back since it was last asked', async () => {
-      await sites[1].revalidations.learn()
+      await sites[1].revalidations.pull()
       const { now } = Date
       Date.now = () => now() - 60_000
       await revalidateUntold('missed').finally(() => { Date.now = now })
-      await sites[1].revalidations.learn()
+      await sites[1].revalidations.pull()
       expect(sites[1].revalidations.isExpired(['missed'], 1)).to.equal(true)
     })
 
@@ -419,7 +419,7 @@ describe('groupcache/next', () => {
       expect(await second.request(server).get('/killed', PAGE)).to.equal(null)
       const node = await own.add()
       const site = new Site(node)
-      await site.revalidations.learn()
+      await site.revalidations.pull()
       expect(site.revalidations.isExpired(['gone'], Date.now() - 60_000)).to.equal(true)
       expect(site.revalidations.isExpired(['other'], Date.now() - 60_000)).to.equal(false)
     } finally {

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, bytes } from '../../src/index.js'
-import { Revalidations } from '../../src/integrations/next/entries.js'
+import { Revalidations } from '../../src/integrations/next/revalidations.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'

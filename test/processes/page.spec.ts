@@ -99,7 +99,7 @@ describe('the live page', function () {
     const { url } = members[0] as Served
     const path = `${url}/v1/default/${encodeURIComponent(HOSTILE)}`
     await fetch(path, { method: 'PUT', body: HOSTILE, headers: { 'content-type': 'text/html' } })
-    await page.getByLabel('key or prefix').focus()
+    await page.getByLabel('Key or prefix').focus()
     await page.keyboard.type(HOSTILE.slice(0, 4))
     await page.keyboard.press('Enter')
     const found = page.locator('#found')

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
-import { warningOf } from '../../api/errors.js'
+import { warn } from '../../util/warnings.js'
 import { CliError } from './cli-error.js'
 
 /** @param flag - the flag that names the file @throws CliError */
@@ -43,10 +43,7 @@ export function windows1252Text (bytes: Buffer, file: string): string | undefine
     .toString('latin1')
     .replace(/[\u0080-\u009f]/g, letter => WINDOWS_1252[letter.charCodeAt(0) - 0x80] as string)
   if (/[^\P{Cc}\t\r\n]/u.test(text)) return undefined
-  process.emitWarning(
-    `${file} is not UTF-8, and is read as Windows-1252. ` +
-      'Members that read it otherwise do not find this one: save it as UTF-8',
-    warningOf('GROUPCACHE_ENCODING')
-  )
+  warn('GROUPCACHE_ENCODING', `${file} is not UTF-8, and is read as Windows-1252. ` +
+    'Members that read it otherwise do not find this one: save it as UTF-8')
   return text
 }

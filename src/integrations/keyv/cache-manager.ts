@@ -18,9 +18,9 @@ const MAX_RUNTIME_FRAMES = 8
  */
 const SET_FRAMES = 10
 /** Matches the expiry time, which Keyv puts last in a serialised value. */
-const END = /(?<="expires":)\d+(?=\}$)/
-const MAX_END_LENGTH = 40
-const LONGER = 10
+const EXPIRY = /(?<="expires":)\d+(?=\}$)/
+const MAX_EXPIRY_LENGTH = 40
+const TIME_FACTOR = 10
 
 /**
  * Whether the current look-up comes from `wrap()`, which will make the value if it is missing.
@@ -73,9 +73,12 @@ function namesOf (_trace: unknown, callers: NodeJS.CallSite[]): Array<string | n
  * short. Only the key's owner sees the true time, so the others renew the value only if the owner does not.
  */
 export function withMoreTime (data: unknown): unknown {
-  const later = (end: number): number => Date.now() + LONGER * (end - Date.now())
+  const later = (end: number): number => Date.now() + TIME_FACTOR * (end - Date.now())
   if (typeof data === 'string') {
-    return data.slice(0, -MAX_END_LENGTH) + data.slice(-MAX_END_LENGTH).replace(END, end => String(later(Number(end))))
+    return (
+      data.slice(0, -MAX_EXPIRY_LENGTH) +
+      data.slice(-MAX_EXPIRY_LENGTH).replace(EXPIRY, end => String(later(Number(end))))
+    )
   }
   const { expires } = Object(data) as { expires?: unknown }
   return typeof expires === 'number' ? { ...data as object, expires: later(expires) } : data

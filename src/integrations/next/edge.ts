@@ -1,9 +1,8 @@
-// `groupcache/next` in code for Next.js's edge runtime, which has no TCP: the handlers keep nothing there. Next.js
+// `groupcache/next` in code for Next.js's edge runtime, which has no TCP: the handlers cache nothing there. Next.js
 // bundles them into each middleware and each edge route. Revalidations of such a route reach the others by the
 // `cacheHandler` of the Node.js process that runs it.
 
-import type { NextCacheHandler } from './cache-handler.js'
-import type { UseCacheHandler } from './use-cache-handler.js'
+import type { NextCacheHandler, UseCacheHandler } from './types.js'
 
 export class CacheHandler implements NextCacheHandler {
   async get (): Promise<null> {

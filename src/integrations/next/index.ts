@@ -11,7 +11,7 @@ import { currentSite } from './member.js'
 import { useCacheHandlerOf } from './use-cache-handler.js'
 
 export { startMember } from './member.js'
-export type { UseCacheHandler } from './use-cache-handler.js'
+export type { UseCacheHandler } from './types.js'
 
 /** For `cacheHandler` in `next.config`. */
 export const CacheHandler = cacheHandlerOf(currentSite)

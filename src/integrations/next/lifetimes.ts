@@ -1,4 +1,4 @@
-// Lifetimes and clocks as Next.js has them.
+// Converts lifetimes and clocks between Next.js and the cache.
 //
 // Next.js before 16.2 looks up how long a page lives among the pages that its own process has rendered. Without that it
 // sends no `Cache-Control`, and a CDN keeps nothing. Later versions take it from the entry, and put it into the same
@@ -6,9 +6,7 @@
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-
-/** Seconds; `false` = for ever. */
-export interface CacheControl { readonly revalidate?: number | false | undefined, readonly expire?: number | undefined }
+import type { CacheControl } from './types.js'
 
 export const SECOND = 1_000
 /** Seconds. */
@@ -32,7 +30,7 @@ type Table = Pick<Map<string, CacheControl>, 'set'>
 const tables = new Map<string, Table | undefined>()
 
 /** Tells Next.js in this process the lifetime of a page that another process may have rendered. */
-export function tellLifetime (serverDistDir: string, key: string, control: CacheControl): void {
+export function shareLifetime (serverDistDir: string, key: string, control: CacheControl): void {
   if (!tables.has(serverDistDir)) tables.set(serverDistDir, tableOf(serverDistDir))
   const table = tables.get(serverDistDir)
   table?.set(key, control)
@@ -40,7 +38,7 @@ export function tellLifetime (serverDistDir: string, key: string, control: Cache
   table?.set(key.replace(/(?:\/index)?\/?$/, '') || '/', control)
 }
 
-/** @returns nothing in a version that has no such table */
+/** @returns undefined in a version that has no such table */
 function tableOf (serverDistDir: string): Table | undefined {
   try {
     const { SharedCacheControls } = createRequire(join(serverDistDir, 'page.js'))(TABLE) as {

@@ -5,14 +5,16 @@ import { serveOptions } from '../cli/serve-options.js'
 import { createGroupcache } from '../../index.js'
 import { messageOf } from '../../api/errors.js'
 import { endBy, stopListener } from '../../api/stop-on-signals.js'
-import { BuildSite, Site, warn } from './entries.js'
+import { warn, warnOnce } from '../../util/warnings.js'
+import { BuildSite } from './build-site.js'
+import { Site } from './site.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from '../../api/types/groupcache.js'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /**
  * Milliseconds to wait for the first other member: this process should know its revalidations before the first request.
  */
-const FINDING = 2_000
+const DISCOVERY_WAIT = 2_000
 
 interface Shared { starting?: Promise<StandaloneGroupcache> | undefined, site?: Site | BuildSite | undefined }
 
@@ -23,13 +25,11 @@ const shared = globals[KEY] ??= {}
 
 /** `next build` has no member, and no need of one. */
 const isBuild = (): boolean => process.env.NEXT_PHASE === 'phase-production-build'
-let isWarned = false
 
 export function currentSite (): Site | BuildSite | undefined {
   if (isBuild()) shared.site ??= new BuildSite()
-  if (shared.site === undefined && shared.starting === undefined && !isWarned) {
-    isWarned = true
-    warn('nothing is cached: startMember() was not called in register() of instrumentation.js')
+  if (shared.site === undefined && shared.starting === undefined) {
+    warnOnce('GROUPCACHE_NEXT', 'nothing is cached: startMember() was not called in register() of instrumentation.js')
   }
   return shared.site
 }
@@ -41,7 +41,7 @@ export function currentSite (): Site | BuildSite | undefined {
  * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default
  * to 64 MiB. Absent options come from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`,
  * `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
- * @returns nothing while `next build` runs
+ * @returns undefined while `next build` runs
  * @throws what `createGroupcache` throws
  */
 export async function startMember (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache | undefined> {
@@ -68,12 +68,12 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
   const site = new Site(cache, { maxBytes: options.maxBytes ?? maxBytes })
   stopBeforeOthers(cache)
   try {
-    if (!isAlone) await cache.ready({ members: 2, signal: AbortSignal.timeout(FINDING) })
+    if (!isAlone) await cache.ready({ members: 2, signal: AbortSignal.timeout(DISCOVERY_WAIT) })
   } catch (err) {
     // the first member of a cluster finds no other
     if ((err as Error).name !== 'TimeoutError') throw err
   }
-  await site.revalidations.learn()
+  await site.revalidations.pull()
   shared.site = site
   return cache
 }
@@ -102,7 +102,7 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     cache
       .stop()
       .catch((err: unknown) => {
-        warn(`the member could not be stopped: ${messageOf(err)}`)
+        warn('GROUPCACHE_NEXT', `the member could not be stopped: ${messageOf(err)}`)
       })
       .finally(() => {
         passOn(signal)

@@ -1,25 +1,18 @@
 // One of Next.js's `cacheHandlers`: caches the results of functions with "use cache".
 
 import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
-import type { CurrentSite, Stamped } from './entries.js'
-import type { UseCacheEntry } from './cache-handler.js'
+import type { Stamped } from './entries.js'
+import type { CurrentSite } from './site.js'
+import type { UseCacheEntry, UseCacheHandler } from './types.js'
 
 /**
  * Milliseconds that others wait for an entry, unless its last version was slow. This can be long, because Next.js
  * reports it when a function fails.
  */
-const PATIENCE = 5_000
+const WAIT = 5_000
 
 /** `timestamp` is by the system's clock, not by that of Next.js. */
 interface FunctionEntry extends Omit<UseCacheEntry, 'value'>, Stamped { readonly bytes: Uint8Array }
-
-export interface UseCacheHandler {
-  get (key: string, softTags?: readonly string[]): Promise<UseCacheEntry | undefined>
-  set (key: string, pending: Promise<UseCacheEntry>): Promise<void>
-  refreshTags (): Promise<void>
-  getExpiration (tags: readonly string[]): Promise<number>
-  updateTags (tags: readonly string[], durations?: { expire?: number | undefined }): Promise<void>
-}
 
 export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
   /** The `set` calls under way in this process, by key. */
@@ -50,12 +43,12 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       if (site === undefined) return undefined
       const { entries, revalidations } = site
       await revalidations.caughtUp()
-      const isGood = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean =>
+      const isUsable = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean =>
         !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
-      const found = await entries.get<FunctionEntry>(idOf(key), isGood, {
-        sort: idOf(key),
-        patience: PATIENCE,
-        isTold: true,
+      const found = await entries.get<FunctionEntry>(idOf(key), isUsable, {
+        category: idOf(key),
+        timeout: WAIT,
+        reportsFailure: true,
         storing: storing.get(key)
       })
       if (found === undefined) return undefined
@@ -63,21 +56,20 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const tags = [...entry.tags, ...softTags]
       const isRevalidated = revalidations.isStale(tags, madeAt)
       const lifetime = entry.revalidate * SECOND
-      const answer = {
+      const result = {
         ...entry,
         tags: [...entry.tags],
         timestamp: timestamp + clockOfNext(),
         value: new Blob([bytes]).stream()
       }
-      if (!isRevalidated && timestamp + lifetime >= Date.now()) return answer
+      if (!isRevalidated && timestamp + lifetime >= Date.now()) return result
       // Next.js serves an entry that is past its lifetime, and renews it
-      if (lifetime <= 0 || (await entries.mayRenew(idOf(key), found))) {
-        return isRevalidated ? { ...answer, revalidate: -1 } : answer
+      if (lifetime <= 0 || (await entries.mayRenew(idOf(key), found, tags))) {
+        return isRevalidated ? { ...result, revalidate: -1 } : result
       }
-      revalidations.lend(tags, madeAt)
       // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now:
       // Next.js compares the timestamp with revalidations of this request
-      return { ...answer, timestamp: Math.max(answer.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
+      return { ...result, timestamp: Math.max(result.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
     },
 
     async set (key, pending) {

@@ -30,9 +30,10 @@ export function element (name, attributes = {}, ...children) {
  */
 export function render (target, ...content) {
   const old = typeof target === 'string' ? byId(target) : target
-  const next = /** @type {Element} */ (old.cloneNode())
-  next.append(...nodesOf(content))
-  if (!next.isEqualNode(old)) old.replaceChildren(...next.childNodes)
+  const nodes = [...element('div', {}, content).childNodes]
+  const isSame =
+    nodes.length === old.childNodes.length && nodes.every((node, i) => old.childNodes[i]?.isEqualNode(node))
+  if (!isSame) old.replaceChildren(...nodes)
 }
 
 /** @param {string} className @param {Content[]} content */

@@ -2,22 +2,23 @@
 
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
-import { show, warningOf } from '../../api/errors.js'
+import { show } from '../../api/errors.js'
 import { ofProcess } from '../../util/of-process.js'
+import { warn } from '../../util/warnings.js'
 import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
 import type { Claim, Group, GroupOptions } from '../../api/types/group.js'
 import type { Groupcache } from '../../api/types/groupcache.js'
 
 /**
- * Milliseconds that others wait for a value that cache-manager makes, or LONGER times its last duration if that is
- * more. The store is not told when the function fails.
+ * Milliseconds that others wait for a value that cache-manager makes, or WAIT_FACTOR times its last duration if that is
+ * more. The store does not learn when the function fails.
  */
-const MAKING = 5_000
-const LONGER = 2
+const MIN_WAIT = 5_000
+const WAIT_FACTOR = 2
 /** Milliseconds for which this process does not wait again for a value that was not made in time. */
-const PAUSE = 60_000
+const BACK_OFF = 60_000
 /** Milliseconds for `wrap()` of this module to make a value. */
-export const MAX_MAKING = 600_000
+export const MAX_WAIT = 600_000
 /** The most keys for which this process holds claims, and whose durations it remembers. */
 const MAX_CLAIMS = 1_000
 /** How many keys an iterator reads at a time. */
@@ -50,19 +51,19 @@ export function isStore (value: unknown): value is KeyvGroupcache {
 /** An entry of `setMany`: with the `ttl` of Keyv 5, or the `expires` of Keyv 6. */
 export interface KeyvEntry { key: string, value: unknown, ttl?: number | undefined, expires?: number | undefined }
 
-interface Making {
+interface HeldClaim {
   readonly claim: Claim<unknown>
   readonly since: number
   readonly timer?: NodeJS.Timeout
   /**
    * False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for
-   * cache-manager, which does not tell.
+   * cache-manager, which does not report it.
    */
   isMade?: boolean
 }
 
 /** A value that `wrap()` of this module makes. */
-export interface Begun {
+export interface WrapClaim {
   /** To be called before the value is set. @returns false when this process has set another one meanwhile */
   made (): boolean
   end (): void
@@ -81,13 +82,13 @@ export class KeyvGroupcache extends EventEmitter {
   #namespaces: Array<string | undefined> = []
   /** A Keyv has taken the store, and is about to set its namespace. */
   #isTaken = false
-  readonly #claims = new Map<string, Making>()
+  readonly #claims = new Map<string, HeldClaim>()
   /** Milliseconds that making each key's value took last time. */
-  readonly #took = new LRUCache<string, number>({ max: MAX_CLAIMS })
-  /** When this process began to make the values whose claims it has given up. */
-  readonly #late = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_MAKING })
+  readonly #durations = new LRUCache<string, number>({ max: MAX_CLAIMS })
+  /** When this process began to make the values whose claims it has abandoned. */
+  readonly #abandoned = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_WAIT })
   /** Keys whose values were not made in time. */
-  readonly #inVain = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: PAUSE })
+  readonly #timedOut = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: BACK_OFF })
   #isForKeyv6 = false
   /** `clear()` has warned that it empties several namespaces. */
   #isWarned = false
@@ -98,7 +99,7 @@ export class KeyvGroupcache extends EventEmitter {
     stores.add(this)
     const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
     groups.set(cache, known)
-    this.#group = known.get(name) ?? cache.group<unknown>(name, { loadTimeout: MAX_MAKING, ...options })
+    this.#group = known.get(name) ?? cache.group<unknown>(name, { loadTimeout: MAX_WAIT, ...options })
     known.set(name, this.#group)
   }
 
@@ -129,10 +130,7 @@ export class KeyvGroupcache extends EventEmitter {
     this.#isTaken = false
     if (this.#namespaces.includes(namespace)) return
     if (this.#isForKeyv6 && this.#namespaces.length > 0) {
-      process.emitWarning(
-        `several Keyvs share a store, and so the namespace ${show(namespace)}: give each Keyv a new KeyvGroupcache(cache)`,
-        warningOf('GROUPCACHE_SHARED_STORE')
-      )
+      warnOfSharing(`all use the namespace ${show(namespace)}`)
       this.#namespaces = []
     }
     this.#namespaces.push(namespace)
@@ -144,36 +142,36 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   async get (key: string): Promise<unknown> {
-    return await this.#telling(async () => {
+    return await this.#emittingErrors(async () => {
       const id = this.#id(key)
       const isOwner = this.#group.owner(id).self
-      const isNear = isOwner && this.#group.peek(id) !== undefined
+      const isLocal = isOwner && this.#group.peek(id) !== undefined
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
-      const isMade = !isNear && !this.#isForKeyv6 && isForWrap(this.get)
-      const found = await this.#group.get(id) ?? (isMade ? await this.#claim(id) : undefined)
+      const isWrap = !isLocal && !this.#isForKeyv6 && isForWrap(this.get)
+      const found = await this.#group.get(id) ?? (isWrap ? await this.#claim(id) : undefined)
       // the key's owner should renew the value, so other members see more time left
-      return isMade && !isOwner && found !== undefined ? withMoreTime(found) : found
+      return isWrap && !isOwner && found !== undefined ? withMoreTime(found) : found
     })
   }
 
-  /** @returns nothing when this process is to make the value, or nobody has in time */
+  /** @returns undefined when this process is to make the value, or nobody has in time */
   async #claim (id: string): Promise<unknown> {
-    const making = this.#claims.get(id)
+    const held = this.#claims.get(id)
     // cache-manager looks for the value again, so its last attempt did not make it
-    if (making?.timer !== undefined) this.#giveUp(id)
-    this.#late.delete(id)
-    if (making?.isMade !== undefined || this.#inVain.has(id) || this.#claims.size >= MAX_CLAIMS) return undefined
-    const timeout = Math.min(MAX_MAKING, Math.max(MAKING, LONGER * (this.#took.get(id) ?? 0)))
+    if (held?.timer !== undefined) this.#abandon(id)
+    this.#abandoned.delete(id)
+    if (held?.isMade !== undefined || this.#timedOut.has(id) || this.#claims.size >= MAX_CLAIMS) return undefined
+    const timeout = Math.min(MAX_WAIT, Math.max(MIN_WAIT, WAIT_FACTOR * (this.#durations.get(id) ?? 0)))
     let found
     try {
       found = await this.#group.claim(id, { timeout })
     } catch (err) {
       if ((err as Error).name !== 'TimeoutError') throw err
-      this.#inVain.set(id, true)
+      this.#timedOut.set(id, true)
       return undefined
     }
     if ('value' in found) return found.value
-    const timer = setTimeout(() => { this.#giveUp(id) }, timeout).unref()
+    const timer = setTimeout(() => { this.#abandon(id) }, timeout).unref()
     this.#claims.set(id, { claim: found, since: performance.now(), timer })
     return undefined
   }
@@ -182,10 +180,10 @@ export class KeyvGroupcache extends EventEmitter {
    * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody
    * removes or sets the key meanwhile.
    *
-   * @returns nothing when there is a value
+   * @returns undefined when there is a value
    * @internal
    */
-  async begin (key: string): Promise<Begun | undefined> {
+  async begin (key: string): Promise<WrapClaim | undefined> {
     const { namespace } = this
     const id = this.#id(
       this.#isForKeyv6 || namespace === undefined || namespace === '' || key.startsWith(`${namespace}:`)
@@ -194,12 +192,12 @@ export class KeyvGroupcache extends EventEmitter {
     )
     const claim = await this.#group.claim(id)
     if ('value' in claim) return undefined
-    const making: Making = { claim, since: performance.now(), isMade: false }
-    this.#claims.set(id, making)
-    const isUntouched = (): boolean => this.#claims.get(id) === making
+    const held: HeldClaim = { claim, since: performance.now(), isMade: false }
+    this.#claims.set(id, held)
+    const isUntouched = (): boolean => this.#claims.get(id) === held
     return {
       made: () => {
-        making.isMade = true
+        held.isMade = true
         return isUntouched()
       },
       end: () => {
@@ -209,16 +207,16 @@ export class KeyvGroupcache extends EventEmitter {
     }
   }
 
-  #giveUp (id: string): void {
-    this.#inVain.set(id, true)
-    const making = this.#take(id)
-    if (making === undefined) return
-    this.#late.set(id, making.since)
-    making.claim.release()
+  #abandon (id: string): void {
+    this.#timedOut.set(id, true)
+    const held = this.#take(id)
+    if (held === undefined) return
+    this.#abandoned.set(id, held.since)
+    held.claim.release()
   }
 
   /** Emits the error of a failed read, because Keyv 5 does not report it. */
-  async #telling<T> (read: () => Promise<T>): Promise<T> {
+  async #emittingErrors<T> (read: () => Promise<T>): Promise<T> {
     try {
       return await read()
     } catch (err) {
@@ -228,25 +226,25 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   async getMany (keys: string[]): Promise<unknown[]> {
-    return await this.#telling(() => this.#group.getMany(keys.map(key => this.#id(key))))
+    return await this.#emittingErrors(() => this.#group.getMany(keys.map(key => this.#id(key))))
   }
 
-  /** @param end - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
-  async set (key: string, value: unknown, end?: number): Promise<boolean> {
+  /** @param expiry - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
+  async set (key: string, value: unknown, expiry?: number): Promise<boolean> {
     const id = this.#id(key)
     // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the
-    // older value of `wrap()` is dropped eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked
-    // for, not called
+    // older value of `wrap()` is dropped
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
-    const making = isOther ? undefined : this.#take(id)
-    const since = making?.since ?? this.#late.get(id)
-    const ttl = end === undefined || end < EARLIEST_DATE ? end : Math.max(0, end - Date.now())
+    const held = isOther ? undefined : this.#take(id)
+    const since = held?.since ?? this.#abandoned.get(id)
+    const ttl = expiry === undefined || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
     const options = { tags: tagsOf(this.#namespaceOf(key)), ...(ttl === undefined ? {} : { ttl }) }
-    this.#inVain.delete(id)
-    this.#late.delete(id)
-    if (since !== undefined) this.#took.set(id, performance.now() - since)
+    this.#timedOut.delete(id)
+    this.#abandoned.delete(id)
+    if (since !== undefined) this.#durations.set(id, performance.now() - since)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
-    if (making !== undefined && making.isMade !== false) await making.claim.set(value, options)
+    if (held !== undefined && held.isMade !== false) await held.claim.set(value, options)
     else await this.#group.set(id, value, options)
     return true
   }
@@ -275,7 +273,7 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   async has (key: string): Promise<boolean> {
-    return await this.#telling(() => this.#group.has(this.#id(key)))
+    return await this.#emittingErrors(() => this.#group.has(this.#id(key)))
   }
 
   async hasMany (keys: string[]): Promise<boolean[]> {
@@ -289,11 +287,7 @@ export class KeyvGroupcache extends EventEmitter {
   async clear (): Promise<void> {
     if (this.#namespaces.length > 1 && !this.#isWarned) {
       this.#isWarned = true
-      const names = this.#namespaces.map(namespace => show(namespace)).join(', ')
-      process.emitWarning(
-        `several Keyvs share a store, and so the namespaces ${names} are all cleared: give each Keyv a new KeyvGroupcache(cache)`,
-        warningOf('GROUPCACHE_SHARED_STORE')
-      )
+      warnOfSharing(`the namespaces ${this.#namespaces.map(show).join(', ')} are all cleared`)
     }
     const tags = (this.#namespaces.length > 0 ? this.#namespaces : [undefined]).map(namespace => tagsOf(namespace)[0])
     await Promise.all(tags.map(tag => tag === undefined ? this.#group.clear() : this.#group.removeByTag(tag)))
@@ -321,11 +315,11 @@ export class KeyvGroupcache extends EventEmitter {
     for (const id of this.#claims.keys()) this.#take(id)?.claim.release()
   }
 
-  #take (id: string): Making | undefined {
-    const making = this.#claims.get(id)
-    clearTimeout(making?.timer)
+  #take (id: string): HeldClaim | undefined {
+    const held = this.#claims.get(id)
+    clearTimeout(held?.timer)
     this.#claims.delete(id)
-    return making
+    return held
   }
 
   #id (key: string): string {
@@ -340,6 +334,11 @@ export class KeyvGroupcache extends EventEmitter {
       .sort((a = '', b = '') => b.length - a.length)
     return longest
   }
+}
+
+function warnOfSharing (effect: string): void {
+  const advice = 'give each Keyv a new KeyvGroupcache(cache)'
+  warn('GROUPCACHE_SHARED_STORE', `several Keyvs share a store, and so ${effect}: ${advice}`)
 }
 
 /** No two namespaces have an id in common, whatever their names. */

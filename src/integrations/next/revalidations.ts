@@ -1,0 +1,290 @@
+// When each tag was revalidated. Next.js names some tags of an entry only when it reads it, so every process knows the
+// times of all tags: they are compared in memory, and survive a process that is killed.
+//
+//   revalidate() at A ──► each member records the time and acknowledges ──► it resolves: nothing older counts as fresh
+//   a member joins    ──► each member asks each other for what it has recorded since it was last asked
+//   B was frozen, or cut off from A ──► B asks all members before it serves from the cache
+//   A accepts B as a member again   ──► B asks A once more: until then A notified it of nothing
+
+import { LRUCache } from 'lru-cache'
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../api/errors.js'
+import { systemClock, within } from '../../util/clock.js'
+import { warn } from '../../util/warnings.js'
+import type { Member } from '../../api/types/group.js'
+import type { Groupcache } from '../../api/types/groupcache.js'
+import type { GroupInternals } from '../internals.js'
+import type { TagDurations } from './types.js'
+
+const MAX_TAGS = 50_000
+/**
+ * The most tags of entries served stale that this process remembers, and for how many milliseconds: no entry takes
+ * longer to make.
+ */
+const MAX_SERVED_STALE = 10_000
+const SERVED_STALE_TTL = 600_000
+/**
+ * Milliseconds: a member has ANSWER_TIMEOUT to answer. While it remains a member, it is asked again after each
+ * RETRY_DELAY, for RETRY_FOR in all.
+ */
+const ANSWER_TIMEOUT = 2_000
+const RETRY_FOR = 15_000
+const RETRY_DELAY = 50
+
+/**
+ * Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are
+ * renewed, and are gone from `until` on.
+ */
+interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
+
+interface RecordedTimes extends TagTimes { readonly recordedAt: number }
+
+/** `until` is null for Infinity, which JSON lacks. */
+type TagRecord = readonly [tag: string, expired: number, stale: number, until: number | null]
+
+interface TagAnswer {
+  readonly by: string
+  readonly now: number
+  readonly told: readonly TagRecord[]
+  readonly forgotten: number
+}
+
+/**
+ * Notifies a member of revalidations, or asks for all that it has recorded `since` a time of its own clock. The member
+ * `by` wants to be asked in return. The field names of questions and answers are shared with version 0.1.
+ */
+type TagQuestion =
+  { readonly tell: readonly TagRecord[] } | { readonly since: number; readonly by?: string | undefined }
+
+const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
+
+export class Revalidations {
+  readonly #cache: Groupcache
+  readonly #group: GroupInternals<TagAnswer>
+  /** The tags, in the order in which they were recorded. */
+  readonly #tags = new Map<string, RecordedTimes>()
+  /** The latest revalidation time of any tag that was dropped. All entries made up to then count as expired. */
+  #evictedUpTo = 0
+  /**
+   * `since`: when this process last heard of a revalidation, by `performance.now()`. `latest`: the latest time of any
+   * revalidation.
+   */
+  #lastHeard = { since: 0, latest: 0 }
+  /** For each tag: when an entry older than the tag's revalidation was last served, and when that entry was made. */
+  readonly #servedStale = new LRUCache<string, { readonly since: number; readonly madeAt: number }>({
+    max: MAX_SERVED_STALE,
+    ttl: SERVED_STALE_TTL
+  })
+
+  /** For each member, the time on its clock at its last answer. */
+  readonly #pulledUpTo = new Map<string, number>()
+  /** The last result of `#steadyNow`. */
+  #latestNow = 0
+  /** Revalidations that have just started: Next.js has each handler revalidate the same tags in the same moment. */
+  readonly #pending = new Map<string, Promise<void>>()
+  /**
+   * The value of {@link GroupInternals.lapses} at which this process last asked the others, and the promise of that
+   * catch-up.
+   */
+  #catchUp = { lapses: 0, done: Promise.resolve() }
+
+  constructor (cache: Groupcache) {
+    this.#cache = cache
+    // a key is a question, and a member answers it by its loader
+    this.#group = cache.group<TagAnswer>('next revalidations', {
+      hot: false,
+      loadLocallyOnLoadError: false,
+      load: (key, { setTtl }) => {
+        setTtl(0)
+        return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as TagQuestion)
+      }
+    }) as unknown as GroupInternals<TagAnswer>
+    cache.addEventListener('ring:change', () => {
+      void this.pull()
+    })
+    cache.addEventListener('member:join', ({ detail }) => {
+      if (!detail.self) void this.pull([detail], cache.peerId.toString())
+    })
+  }
+
+  /**
+   * Resolves when this process knows what was revalidated while it was out of touch, or has waited long enough for a
+   * member that is silent.
+   */
+  caughtUp (): Promise<void> {
+    const { lapses } = this.#group
+    if (lapses !== this.#catchUp.lapses) {
+      this.#catchUp = { lapses, done: within(systemClock, ANSWER_TIMEOUT, this.pull(), () => {}) }
+    }
+    return this.#catchUp.done
+  }
+
+  /**
+   * Fetches the revalidations that other members know. Warns instead of rejecting.
+   * @param by - the id of this member, if they are to ask it in return
+   */
+  async pull (from: readonly Member[] = this.#others(), by?: string): Promise<void> {
+    await Promise.all(
+      from.map(async member => {
+        const id = member.peerId.toString()
+        const answer = await this.#ask(member, { since: this.#pulledUpTo.get(id) ?? 0, by })
+        if (answer === undefined) return
+        this.#pulledUpTo.set(id, answer.now)
+        this.#evictedUpTo = Math.max(this.#evictedUpTo, answer.forgotten)
+        this.#record(answer.told)
+      })
+    ).catch((err: unknown) => {
+      warn('GROUPCACHE_NEXT', `the revalidations of other members could not be fetched: ${messageOf(err)}`)
+    })
+    const ids = new Set(this.#cache.members.map(member => member.peerId.toString()))
+    for (const id of this.#pulledUpTo.keys()) if (!ids.has(id)) this.#pulledUpTo.delete(id)
+  }
+
+  /**
+   * Once this resolves, no member treats earlier entries with these tags as fresh, and entries started from then on
+   * count as newer.
+   *
+   * @param expire - seconds for which an entry is still served while it is renewed; absent = not at all
+   */
+  async revalidate (tags: readonly string[], durations?: TagDurations): Promise<void> {
+    const what = JSON.stringify([tags, durations])
+    let pending = this.#pending.get(what)
+    if (pending === undefined) {
+      pending = this.#revalidate(tags, durations)
+      this.#pending.set(what, pending)
+      queueMicrotask(() => { this.#pending.delete(what) })
+    }
+    await pending
+  }
+
+  async #revalidate (tags: readonly string[], durations?: TagDurations): Promise<void> {
+    const now = this.now()
+    const records = tags.map((tag): TagRecord => {
+      if (durations === undefined) return [tag, now, 0, null]
+      return [tag, 0, now, durations.expire === undefined ? null : Date.now() + durations.expire * 1_000]
+    })
+    this.#record(records)
+    // one tag per question, so that each question fits into a key
+    await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
+  }
+
+  /**
+   * The time, but later than each revalidation that this process had heard of: an entry started after one counts as
+   * newer, however the system's clock was set.
+   *
+   * @param since - a past moment, by `performance.now()`, whose time is wanted instead of the present
+   */
+  now (since?: number): number {
+    const time = since === undefined ? Date.now() : Math.floor(Date.now() - (performance.now() - since))
+    return since !== undefined && since < this.#lastHeard.since ? time : Math.max(time, this.#lastHeard.latest + 1)
+  }
+
+  /**
+   * Records that a revalidated entry is served while another caller renews it. Entries made from it count as
+   * equally old.
+   */
+  noteServedStale (tags: readonly string[], madeAt: number): void {
+    for (const tag of tags) {
+      if (this.isStale([tag], madeAt)) this.#servedStale.set(tag, { since: performance.now(), madeAt })
+    }
+  }
+
+  /**
+   * When the oldest entry was made that was served stale under one of these tags since `since`, by `performance.now()`.
+   * Undefined if none was.
+   */
+  madeAt (tags: readonly string[], since: number): number | undefined {
+    const times = tags.flatMap(tag => {
+      const served = this.#servedStale.get(tag)
+      return served === undefined || served.since < since ? [] : [served.madeAt]
+    })
+    return times.length === 0 ? undefined : Math.min(...times)
+  }
+
+  isExpired (tags: readonly string[], madeAt: number): boolean {
+    return madeAt <= this.#evictedUpTo || tags.some(tag => this.#timesOf(tag).expired >= madeAt)
+  }
+
+  isStale (tags: readonly string[], madeAt: number): boolean {
+    return tags.some(tag => this.#timesOf(tag).stale >= madeAt)
+  }
+
+  #timesOf (tag: string): TagTimes {
+    const times = this.#tags.get(tag) ?? NEVER
+    return times.until > Date.now()
+      ? times
+      : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
+  }
+
+  #record (records: readonly TagRecord[]): void {
+    const recordedAt = this.#steadyNow()
+    for (const [tag, expired, stale, until] of records) {
+      this.#lastHeard = { since: performance.now(), latest: Math.max(this.#lastHeard.latest, expired, stale) }
+      const known = this.#timesOf(tag)
+      const times = {
+        expired: Math.max(known.expired, expired),
+        stale: Math.max(known.stale, stale),
+        until: Math.min(known.until, until ?? Infinity)
+      }
+      // skip a record that changes nothing, or members would send it to each other again and again
+      if (times.expired === known.expired && times.stale === known.stale && times.until === known.until) continue
+      this.#tags.delete(tag)
+      this.#tags.set(tag, { ...times, recordedAt })
+    }
+    for (const [tag, { expired, stale }] of this.#tags) {
+      if (this.#tags.size <= MAX_TAGS) break
+      this.#tags.delete(tag)
+      this.#evictedUpTo = Math.max(this.#evictedUpTo, expired, stale)
+    }
+  }
+
+  #answer (question: TagQuestion): TagAnswer {
+    const now = this.#steadyNow()
+    const records: TagRecord[] = []
+    if ('by' in question) {
+      void this.pull(this.#others().filter(member => member.peerId.toString() === question.by))
+    }
+    if ('tell' in question) this.#record(question.tell)
+    else {
+      for (const [tag, { expired, stale, until, recordedAt }] of this.#tags) {
+        if (recordedAt >= question.since) records.push([tag, expired, stale, until === Infinity ? null : until])
+      }
+    }
+    return { by: this.#cache.peerId.toString(), now, told: records, forgotten: this.#evictedUpTo }
+  }
+
+  /**
+   * The time, which never goes back: a member that asks for all records since its last question would miss those made
+   * after the system's clock was set back.
+   */
+  #steadyNow (): number {
+    this.#latestNow = Math.max(this.#latestNow, Date.now())
+    return this.#latestNow
+  }
+
+  #others (): Member[] {
+    return this.#cache.members.filter(member => !member.self)
+  }
+
+  /** @returns undefined when the member has left, or runs no Next.js */
+  async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
+    const deadline = performance.now() + RETRY_FOR
+    let failure: unknown
+    while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
+      try {
+        const loaded = await this.#group.loadAt(member, `${randomUUID()} ${JSON.stringify(question)}`, ANSWER_TIMEOUT)
+        return loaded === 'no loader' ? undefined : loaded.value
+      } catch (err) {
+        if ((err as Error).name === 'NotStartedError') return undefined
+        failure = err
+      }
+      if (performance.now() > deadline) {
+        warn('GROUPCACHE_NEXT', `member ${member.name} could not be notified of a revalidation: ${messageOf(failure)}`)
+        return undefined
+      }
+      await sleep(RETRY_DELAY)
+    }
+    return undefined
+  }
+}
