@@ -5,7 +5,7 @@ import { inspect } from 'node:util'
 import { GET, GET_MANY, REMOVE, traced } from '../observability/tracing.js'
 import { Batch, getOne } from '../read/batch.js'
 import { jittered } from '../read/load-run.js'
-import { warnOfForgottenReturn } from '../read/loader-warnings.js'
+import { warnOfMissingReturn } from '../read/loader-warnings.js'
 import { ageOf, keysOf, locate } from '../read/locate.js'
 import { MISS } from '../store/group-store.js'
 import { Cancellation, abortReason, untilAborted } from '../util/abort-signal.js'
@@ -163,7 +163,7 @@ export class GroupHandle<V> implements Group<V> {
     const caller = new Cancellation()
     try {
       const value = await this.#patiently(group.claimant.getOrMake(key, load, valueOptions, caller), wait)
-      if (value === undefined) warnOfForgottenReturn(this.name, load)
+      if (value === undefined) warnOfMissingReturn(this.name, load)
       return value
     } catch (err) {
       group.times.givenUp(err as Error, 1, group.clock.now())

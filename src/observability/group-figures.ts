@@ -1,7 +1,7 @@
 // The figures that the live page shows of one group.
 
 import { ageOfOwned, tierOf } from '../read/locate.js'
-import { beginningsOf } from './usage/key-prefixes.js'
+import { prefixesOf } from './usage/key-prefixes.js'
 import { shownKey } from './usage/hot-keys.js'
 import type { GroupStats } from '../api/types/group.js'
 import type { CacheGroup } from '../read/cache-group.js'
@@ -43,7 +43,7 @@ export function holdingsOf ({ name, memory, times, clock }: CacheGroup<unknown>)
   return {
     name,
     largest: largest.map(({ key, cost }) => ({ key: shownKey(key), bytes: cost })),
-    beginnings: beginningsOf(sample, memory.stats(), MAX_PREFIXES),
+    beginnings: prefixesOf(sample, memory.stats(), MAX_PREFIXES),
     slow: times.slowest(now).map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(now - at) }))
   }
 }

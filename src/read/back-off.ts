@@ -120,7 +120,7 @@ export class BackOff<V> {
   }
 
   succeeded (key: string): void {
-    if (this.#failures.size + this.#refused.size > 0) this.#forget(key)
+    if (this.#failures.size + this.#refused.size > 0) this.#drop(key)
     if (this.#isStale) {
       const now = this.#group.clock.now()
       const isFailing = (other: string): boolean => this.#failureOf(other, now)?.hasStale === true
@@ -130,11 +130,11 @@ export class BackOff<V> {
   }
 
   /**
-   * Forgets the failures of removed keys, whose next loads are for other values. A failed load has no tags, so the
+   * Drops the failures of removed keys, whose next loads are for other values. A failed load has no tags, so the
    * removal of a tag clears all failures.
    */
   invalidate (removal?: Removal): void {
-    if (removal?.kind === 'keys') for (const key of removal.keys) this.#forget(key)
+    if (removal?.kind === 'keys') for (const key of removal.keys) this.#drop(key)
     else for (const keys of [this.#failures, this.#refused]) keys.clear()
   }
 
@@ -152,7 +152,7 @@ export class BackOff<V> {
     if (this.#isStale) this.#endStale()
   }
 
-  #forget (key: string): void {
+  #drop (key: string): void {
     this.#failures.delete(key)
     this.#refused.delete(key)
   }

@@ -49,7 +49,7 @@ export class GetServer<V> {
       for (const [i, key] of keys.entries()) {
         if (!request.isOpen(i)) continue
         loadForOwner(group, this.#loads.loader, request.peer, key, ask === 'reload', callers[i] = new Cancellation())
-          // `mayKeep` tells a group's ttl of 0, whose values serve as stale ones, from a loader's
+          // `mayKeep` distinguishes a group's ttl of 0, whose values serve as stale ones, from a loader's
           .then(loaded => { request.answer(i, loaded && this.#valueOf(loaded, loaded.isUncacheable !== true)) })
           .catch((err: unknown) => { request.fail(i, err) })
       }

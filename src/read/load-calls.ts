@@ -149,7 +149,7 @@ export class LoadCalls<V> {
     return false
   }
 
-  /** Tells a run of bad keys from a source that is down. A key that fails here is not used again. */
+  /** Distinguishes a run of bad keys from a source that is down. A key that fails here is not used again. */
   async #loadsGoodKey (call: LoadCall<V>): Promise<boolean> {
     const key = this.#goodKey
     if (key === undefined || call.tasks.size === 0) return false

@@ -16,7 +16,7 @@ export function warnOfLoader (code: string, group: string, problem: string): voi
  * Call this when a function of the application has returned undefined. It warns if the function never returns anything:
  * undefined is cached like any other value, so only the application's users would notice.
  */
-export function warnOfForgottenReturn (group: string, load: (...args: never[]) => unknown): void {
+export function warnOfMissingReturn (group: string, load: (...args: never[]) => unknown): void {
   if (!lacksReturn(Function.prototype.toString.call(load))) return
   const advice = 'If that is meant, write `return undefined`'
   warnOfLoader('GROUPCACHE_NO_RETURN', group, `has no \`return\`, so each of its values is undefined. ${advice}`)

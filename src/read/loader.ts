@@ -8,7 +8,7 @@ import { lifetime, tagsOption } from '../api/validation.js'
 import { inNextRound } from '../util/clock.js'
 import { BackOff } from './back-off.js'
 import { LoadCalls } from './load-calls.js'
-import { warnOfForgottenReturn } from './loader-warnings.js'
+import { warnOfMissingReturn } from './loader-warnings.js'
 import type { LoadContext, ManyContext } from '../api/types/group.js'
 import type { GroupState } from './group-state.js'
 import type { LoadCall, LoadTask } from './load-calls.js'
@@ -81,7 +81,7 @@ export class Loader<V> {
         } satisfies Omit<LoadContext<V>, 'signal'>))
       },
       collect: (run, value) => {
-        if (value === undefined && source !== undefined) warnOfForgottenReturn(group.name, source)
+        if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)
         run.rowOf(key).value = value
       }
     })

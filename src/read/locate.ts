@@ -11,7 +11,7 @@ import type { Entry } from '../store/types.js'
 import type { GroupState } from './group-state.js'
 
 /** A member answers the mode 'look' with an index into this list, in one byte. */
-const TIERS = ['main', 'stale', 'hot', 'second'] as const
+const TIERS = ['main', 'stale', 'hot', 'replica'] as const
 
 /** The public name for the role of a servable entry. */
 export function tierOf ({ role, ttl }: Pick<Entry, 'role' | 'ttl'>): 'main' | 'stale' | 'hot' {
@@ -22,7 +22,7 @@ export function tierOf ({ role, ttl }: Pick<Entry, 'role' | 'ttl'>): 'main' | 's
 export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, now: number): Value | undefined {
   const entry = memory.describe(key, now, 'servable')
   if (entry === undefined && !(memory.hasReplica(key) && peers.fence.isOpen(now))) return undefined
-  const bytes = Uint8Array.of(TIERS.indexOf(entry === undefined ? 'second' : tierOf(entry)))
+  const bytes = Uint8Array.of(TIERS.indexOf(entry === undefined ? 'replica' : tierOf(entry)))
   return { bytes, ttl: 0, tags: [], format: '', mayKeep: false, isPopular: false }
 }
 
@@ -44,7 +44,7 @@ export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_
         ? locationOf(group, key, clock.now())
         : await peers.network.peer(id).fetch(name, key, 'look', { timeout })
       const where = answer && TIERS[answer.bytes[0] as number]
-      if (where === 'second') located.secondAt.push(member)
+      if (where === 'replica') located.secondAt.push(member)
       else if (where !== undefined) located.cachedAt.push({ member, where })
     } catch {
       // the result lists the members that did not answer

@@ -48,7 +48,7 @@ const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
  * (nodejs/node#57736).
  */
 export function firstOf (...signals: readonly AbortSignal[]): AbortSignal {
-  // eslint-disable-next-line no-restricted-properties -- this is what the rule tells to use
+  // eslint-disable-next-line no-restricted-properties -- this is the replacement that the rule recommends
   const first = AbortSignal.any([...signals])
   sources.set(first, signals)
   return first

@@ -1,5 +1,5 @@
-// Tells a group that has too little memory from a group that is merely full, as caches are. The former reloads values
-// that it has just evicted.
+// Distinguishes a group that has too little memory from a group that is merely full, as caches are. The former reloads
+// values that it has just evicted.
 
 import { hash32 } from '../../cluster/ring/hash-ring.js'
 

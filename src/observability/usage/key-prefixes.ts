@@ -1,31 +1,31 @@
-// Breaks a group's memory use down by the beginnings of its keys, where most applications put the kind of a value.
+// Breaks a group's memory use down by the prefixes of its keys, where most applications put the kind of a value.
 
-interface Weighed { readonly key: string, readonly cost: number }
+interface SampledKey { readonly key: string, readonly cost: number }
 
-/** The size and number of the values whose keys share a beginning. */
-interface Beginning { readonly beginning: string, readonly bytes: number, readonly items: number }
+/** The size and number of the values whose keys share a prefix, which the figures call its `beginning`. */
+interface KeyPrefix { readonly beginning: string, readonly bytes: number, readonly items: number }
 
 /**
  * Matches `user:` in `user:42`, `https://shop.example/products/` in a URL, `order` in `order42`; '' if a key begins
  * with a digit.
  */
-const BEGINNING = /^(?:[a-z]+:\/\/[^/]*\/)?(?:[^\d:/|?#.,;=]*[:/|?#.,;=]|[^\d:/|?#.,;=]*(?=\d)|)/i
-/** A beginning is cut to this many characters. */
+const PREFIX = /^(?:[a-z]+:\/\/[^/]*\/)?(?:[^\d:/|?#.,;=]*[:/|?#.,;=]|[^\d:/|?#.,;=]*(?=\d)|)/i
+/** A prefix is cut to this many characters. */
 const MAX_LENGTH = 100
 
 /**
  * Scales a sample of the values up to the group's totals, `items` and `bytes`.
- * @param most - how many beginnings to return, the heaviest first
+ * @param most - how many prefixes to return, the heaviest first
  */
-export function beginningsOf (
-  sample: readonly Weighed[],
+export function prefixesOf (
+  sample: readonly SampledKey[],
   { items, bytes }: { items: number; bytes: number },
   most: number
-): Beginning[] {
+): KeyPrefix[] {
   const found = new Map<string, { bytes: number; items: number }>()
   let all = 0
   for (const { key, cost } of sample) {
-    const beginning = (BEGINNING.exec(key)?.[0] ?? '').slice(0, MAX_LENGTH).toWellFormed()
+    const beginning = (PREFIX.exec(key)?.[0] ?? '').slice(0, MAX_LENGTH).toWellFormed()
     const known = found.get(beginning) ?? { bytes: 0, items: 0 }
     found.set(beginning, known)
     known.bytes += cost

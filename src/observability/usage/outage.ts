@@ -1,7 +1,7 @@
-// Tells an outage of a loader's source, such as a database, from single bad records. In an outage, values that came at
-// some rate stop coming, so this counts the values that would have come by now. Bad records do not change the rate of
-// the other keys. If all other keys are in memory, so that nothing else is loaded, bad records account for few of the
-// gets.
+// Distinguishes an outage of a loader's source, such as a database, from single bad records. In an outage, values that
+// came at some rate stop coming, so this counts the values that would have come by now. Bad records do not change the
+// rate of the other keys. If all other keys are in memory, so that nothing else is loaded, bad records account for few
+// of the gets.
 
 /** The rate is measured over spans of SPAN milliseconds, and never over less than LEAST_SPAN. */
 const SPAN = 10_000
@@ -13,7 +13,7 @@ const PATIENCE = 3
 /** Milliseconds for which no load is overdue, however fast most are. */
 const LEAST_PATIENCE = 100
 /** The weight of the latest load in the typical load time. */
-const NEWS = 0.1
+const LATEST_WEIGHT = 0.1
 /** Distinct failed keys are counted up to this number. */
 const MAX_KEYS = 5
 /** If a smaller share of the gets than this ends in a failed load, the cause is taken to be bad records. */
@@ -88,7 +88,7 @@ export class Outage {
     this.running--
     if (isNew && now - this.#newKeys.to > SPAN) this.#newKeys.from = now
     if (isNew) this.#newKeys.to = now
-    this.#typical += (ms - this.#typical) * (this.#count + this.#before.count === 0 ? 1 : NEWS)
+    this.#typical += (ms - this.#typical) * (this.#count + this.#before.count === 0 ? 1 : LATEST_WEIGHT)
     this.#since ??= now
     this.#count++
     if (now - this.#since >= SPAN) {

@@ -3,8 +3,8 @@ import { Waits } from '../../../src/observability/usage/waits.js'
 import { LoadTimes } from '../../../src/observability/usage/load-times.js'
 import { Usage } from '../../../src/observability/usage/usage.js'
 
-describe('what a node notices of gets', () => {
-  it('are the keys that are asked for most, at their rates, by looking at few of the gets', () => {
+describe('the usage figures', () => {
+  it('find the hottest keys and their rates from a small sample of the gets', () => {
     const usage = new Usage()
     const [seconds, gets] = [20, 50_000]
     let looks = 0
@@ -25,7 +25,7 @@ describe('what a node notices of gets', () => {
     for (let i = 0; i < gets; i++) if (--usage.left < 0) throw new Error('it looks although nobody wants to know')
   })
 
-  it('is how long callers wait: each key of a call counts in the histogram, and the call once in the metrics', () => {
+  it('count a wait once for each key in the histogram, and once for the call in the metrics', () => {
     const waits = new Waits()
     const calls: number[] = []
     waits.onWait = ms => { calls.push(ms) }
@@ -35,7 +35,7 @@ describe('what a node notices of gets', () => {
     expect([counts, waits.slow, calls]).to.deep.equal([[[0, 48], [4, 2]], 2, [1, 10_000]])
   })
 
-  it('are the slowest loads of ten minutes, each key once, and why the last one failed', () => {
+  it('list the slowest loads of the last ten minutes, each key once, and the last failure', () => {
     const times = new LoadTimes(() => 0)
     const minute = 60_000
     times.add('old', 9_000, 0)

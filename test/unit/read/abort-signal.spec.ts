@@ -25,12 +25,12 @@ describe('the first of several signals to abort', () => {
     expect(reasons).to.deep.equal([reason])
   })
 
-  it('has aborted where one of them has', () => {
+  it('is aborted at once if one of them already is', () => {
     const reason = new Error('it was over before')
     expect(firstOf(new AbortController().signal, AbortSignal.abort(reason)).reason).to.equal(reason)
   })
 
-  it('comes although nobody else holds them, and garbage is collected meanwhile', async () => {
+  it('aborts even if nothing else references them when garbage is collected', async () => {
     const collect = collector()
     const count = 50
     let aborted = 0

@@ -1,4 +1,4 @@
-// What is cached is exactly the value, in memory that nobody writes to, and is copied for that no more often than it has to be.
+// The cache holds exactly the encoded value, in memory that nobody writes to, and copies it only when it must.
 
 import { expect } from 'chai'
 import { bytes, builtIn, isFresh } from '../../../src/store/codec/built-in.js'
@@ -8,14 +8,14 @@ import { groupSettings } from '../../../src/read/settings.js'
 import type { Codec } from '../../../src/index.js'
 
 describe('what a codec encodes', () => {
-  it('is not copied once more where the codec is one of ours and it has memory of its own', () => {
+  it('is not copied again if a built-in codec has allocated it', () => {
     for (const [codec, value] of [[bytes(), new Uint8Array(10_000)], [messagePack(), 'x'.repeat(10_000)]] as Array<[Codec<unknown>, unknown]>) {
       expect(isFresh(codec, codec.encode(value))).to.equal(true)
       const cached = new Encoder('g', { codec, maxValueBytes: 1e9 }).encode('k', value)
       expect(cached).to.deep.equal(codec.encode(value))
       expect(cached.byteLength).to.equal(cached.buffer.byteLength)
     }
-    // and so it is in a group
+    // the same holds for the codec of a group
     for (const codec of [undefined, bytes(), messagePack()] as Array<Codec<Uint8Array> | undefined>) {
       const settings = groupSettings<Uint8Array>({ load: () => new Uint8Array(1), codec })
       expect(isFresh(settings.codec, settings.codec.encode(new Uint8Array(10_000)))).to.equal(true)
@@ -24,14 +24,14 @@ describe('what a codec encodes', () => {
     expect(new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), maxValueBytes: 8 }).encode('k', '')).to.equal(own)
   })
 
-  it('is the caller\'s no more: what is written to it later is not cached', () => {
+  it('is unaffected by later writes to the caller\'s buffer', () => {
     const value = new Uint8Array([1, 2, 3])
     const cached = new Encoder('g', { codec: bytes(), maxValueBytes: 10 }).encode('k', value)
     value.fill(9)
     expect([...cached]).to.deep.equal([1, 2, 3])
   })
 
-  it('is copied where it is a view, or where the codec is somebody else\'s, also one made of ours', () => {
+  it('is copied if it is a view, or comes from a custom codec, even one that wraps a built-in codec', () => {
     const one = new Uint8Array([1, 2, 3])
     const reusing: Codec<string> = { encode: () => one, decode: () => '' }
     const wrapping: Codec<Uint8Array> = { ...bytes(), encode: () => one }

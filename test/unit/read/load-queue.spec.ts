@@ -1,4 +1,4 @@
-// What the queue of loads does with more than the loader can do.
+// How the load queue handles more work than the loader can do.
 
 import { expect } from 'chai'
 import { MAX_LOAD_WAIT, OVERLOADED_WAIT } from '../../../src/util/constants.js'
@@ -47,7 +47,7 @@ class Line {
   }
 }
 
-describe('the queue of loads, when too many come', () => {
+describe('the load queue', () => {
   it('lets a burst wait for as long as MAX_LOAD_WAIT, and refuses at once what would wait longer', async () => {
     const line = new Line(10, 100)
     line.come(10)
