@@ -48,12 +48,16 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
     all.stopping++
-    const stopping = ending.server === undefined ? node.stop() : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
-    stopping.catch((err: unknown) => { warn('GROUPCACHE_STOP_FAILED', `the node could not be stopped: ${String(err)}`) }).finally(() => {
-      removeListeners()
-      // of several nodes the last one to stop ends the process
-      if (--all.stopping === 0) endBy(signal, !hasOthers)
-    })
+    const stopping = ending.server === undefined
+      ? node.stop()
+      : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
+    stopping
+      .catch((err: unknown) => { warn('GROUPCACHE_STOP_FAILED', `the node could not be stopped: ${String(err)}`) })
+      .finally(() => {
+        removeListeners()
+        // of several nodes the last one to stop ends the process
+        if (--all.stopping === 0) endBy(signal, !hasOthers)
+      })
   }, signal => {
     removeListeners()
     endBy(signal)

@@ -49,7 +49,8 @@ export class Concurrency {
    * all others.
    */
   async run<T> (work: () => Promise<T>, isUrgent = false): Promise<T> {
-    if (this.#running >= this.#limit) await new Promise<void>(resolve => { (isUrgent ? this.#urgent : this.#waiting).push(resolve) })
+    const queue = isUrgent ? this.#urgent : this.#waiting
+    if (this.#running >= this.#limit) await new Promise<void>(resolve => queue.push(resolve))
     else this.#running++
     try {
       return await work()

@@ -165,3 +165,11 @@ describe('the cipher', () => {
     }
   })
 })
+
+describe('the key derivation of a handshake', () => {
+  it('has the results of the one that Noise brings, also for an empty input', () => {
+    fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 32 }), (key, input) => {
+      expect(Buffer.concat(noiseCrypto().getHKDF(key, input))).to.deep.equal(Buffer.concat(pureJsCrypto.getHKDF(key, input)))
+    }), { examples: [[new Uint8Array(32), new Uint8Array()]] })
+  })
+})
