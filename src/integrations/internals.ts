@@ -20,7 +20,10 @@ export type { Figures, GroupFigures, News } from '../rpc/wire/figures.js'
 /** What every group has beyond its public interface. The Next.js handlers use it to reach each member. */
 export type GroupInternals<V> = Pick<GroupHandle<V>, 'loadAt' | 'lapses'>
 
-/** What a member has beyond its public interface. The HTTP server uses it for the live page, and on stores. */
+/**
+ * What a member has beyond its public interface. The HTTP server uses it for the live page, and on stores. The member
+ * may come from another copy of this package, so these names have to stay.
+ */
 export type MemberInternals = Pick<GroupcacheService,
   'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning' | 'isStore' | 'refusesBytes'>
 

@@ -1,4 +1,4 @@
-// What the commands of the command line make of a cluster that is not well, and of a server that is no member.
+// What the commands of the command line make of a cluster that is not healthy, and of a server that is not a member.
 
 import { expect } from 'chai'
 import { clientOf } from '../../src/integrations/cli/client.js'
@@ -6,7 +6,7 @@ import { loaderTrouble } from '../../src/observability/troubles.js'
 import { command } from '../support/cli.js'
 import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
 import { startNode, stopNodes } from '../support/nodes.js'
-import { HttpOrigin, closeDoors, events, openAt, openDoor } from '../support/side-doors.js'
+import { HttpOrigin, closeServers, events, openAt, openServer } from '../support/http-servers.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
@@ -26,13 +26,13 @@ function streaming (told: ReadonlyArray<readonly [string, unknown]>): Promise<Ht
 }
 
 async function aLook (): Promise<ClusterSnapshot> {
-  const watched = events(`${(await openDoor()).url}/v1/cluster`)
+  const watched = events(`${(await openServer()).url}/v1/cluster`)
   return await watched.next('look').finally(() => { watched.end() }) as ClusterSnapshot
 }
 
-describe('who asks whether the cache is well', () => {
+describe('a health check', () => {
   afterEach(async () => {
-    await closeDoors()
+    await closeServers()
     await stopClusters()
     await stopNodes()
   })
@@ -45,7 +45,7 @@ describe('who asks whether the cache is well', () => {
     'of getOrSet whose closures fail': (group, keys) => keys.map(key => group.getOrSet(key, () => { throw new Error('down') }))
   }
   for (const [whose, ask] of Object.entries(ways)) {
-    it(`hears of callers ${whose}`, async () => {
+    it(`counts callers ${whose}`, async () => {
       const [node] = await testNodes(1) as [StandaloneGroupcache]
       const group = whose.includes('getOrSet') ? node.group<string>('users') as Group<string> : node.group<string>('users', { load: hang })
       const patient = whose.includes('getOrSet') ? group.getOrSet('0', hang) : group.get('0')
@@ -69,7 +69,7 @@ describe('who asks whether the cache is well', () => {
     expect((await figuresOf(cluster.nodes[0] as StandaloneGroupcache)).groups[0]).to.include({ failedGets: 1, failedAgo: 0 })
   })
 
-  it('does not hear of callers who have left for a reason of their own', async () => {
+  it('does not count callers who have left for a reason of their own', async () => {
     const [node] = await testNodes(1) as [StandaloneGroupcache]
     const group = node.group<string>('users', { load: hang })
     const leaving = new AbortController()
@@ -79,7 +79,7 @@ describe('who asks whether the cache is well', () => {
     expect((await figuresOf(node)).groups[0]).to.include({ failedGets: 0, failedAgo: 0 })
   })
 
-  it('has all members stop missing one that is said not to come back', async () => {
+  it('stops counting a dismissed member as missing, at all members', async () => {
     const cluster = await testCluster(3)
     const [first, second, third] = cluster.nodes as [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
     const missing = async (): Promise<number | undefined> => (await figuresOf(second)).news?.missing.length
@@ -109,7 +109,7 @@ describe('who asks whether the cache is well', () => {
     expect((await fetch(`${url}/readyz`)).status).to.equal(503)
   })
 
-  it('looks on while the event loop of a member is late', async () => {
+  it('keeps waiting while the event loop of a member is late', async () => {
     const look = await aLook()
     const late = { ...look, members: look.members.map(member => ({ ...member, figures: { ...member.figures, delay: 700, uptime: 100_000 } })) }
     const blocked = { ...late, members: late.members.map(member => ({ ...member, findings: [{ level: 'warn' }] })), whole: { verdict: { ...look.whole.verdict, level: 'warn' } } }
@@ -117,7 +117,7 @@ describe('who asks whether the cache is well', () => {
     expect((await command(['check', '--url', url])).code).to.equal(1)
   })
 
-  it('looks on while a member that has told nothing is suspected', async () => {
+  it('keeps waiting while a member that has reported nothing is suspected', async () => {
     const look = await aLook()
     const suspected = { ...look, members: [...look.members, { name: 'frozen', state: 'suspect', findings: [{ level: 'note' }] }] }
     const silent = { ...look, whole: { verdict: { ...look.whole.verdict, level: 'warn' } } }
@@ -125,7 +125,7 @@ describe('who asks whether the cache is well', () => {
     expect((await command(['check', '--url', url])).code).to.equal(1)
   })
 
-  it('is not told that all is well by the open door of a member that is stopped', async () => {
+  it('fails for a stopped member whose HTTP server is still open', async () => {
     const node = await startNode()
     const { url } = await openAt(node, {})
     await node.stop()
@@ -133,7 +133,7 @@ describe('who asks whether the cache is well', () => {
     expect([code, out.split('\n')[1]]).to.deep.equal([1, '- this member is stopped, but its HTTP server is still open.'])
   })
 
-  it('does not wait for ever for a stream that says nothing', async () => {
+  it('does not wait forever for a silent stream', async () => {
     const { url } = await streaming([])
     const client = await clientOf({ flags: { url }, args: [] }, { env: {}, isTerminal: false, print () {}, signal: new AbortController().signal })
     expect(await rejection(client.events('/v1/cluster', 50).next())).to.include({ exitCode: 2, message: `${url} cannot be reached: no response within 0.05 s` })
@@ -145,7 +145,7 @@ describe('who asks whether the cache is well', () => {
     expect((await command(['top', '--count', '1', '--url', url])).out).to.include('█'.repeat(30))
   })
 
-  it('is not told that a key was removed by a server that says yes to anything', async () => {
+  it('does not report a removal if the server is not a member', async () => {
     const { url } = await HttpOrigin.start((_request, response) => { response.end('{}') })
     for (const verb of ['remove', 'owner']) {
       expect(await command([verb, 'users', '42', '--url', url])).to.deep.equal({ code: 2, out: '', err: `groupcache: ${url} is not the HTTP server of a groupcache member\n` })

@@ -1,4 +1,4 @@
-// A side door in front of a real origin: what its headers say is what clients see.
+// An HTTP server in front of a real origin: what its headers say is what clients see.
 
 import { expect } from 'chai'
 import { once } from 'node:events'
@@ -6,14 +6,14 @@ import { request } from 'node:http'
 import { deflateSync, gzipSync } from 'node:zlib'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { startNode, stopNodes } from '../support/nodes.js'
-import { HttpOrigin, closeDoors, openAt, openDoors } from '../support/side-doors.js'
+import { HttpOrigin, closeServers, openAt, openServers } from '../support/http-servers.js'
 import { until } from '../support/until.js'
-import type { OpenDoor } from '../support/side-doors.js'
+import type { OpenServer } from '../support/http-servers.js'
 import type { IncomingMessage } from 'node:http'
 
-describe('a side door in front of an origin', () => {
+describe('an HTTP server in front of an origin', () => {
   afterEach(async () => {
-    await closeDoors()
+    await closeServers()
     await Promise.all([stopClusters(), stopNodes()])
   })
 
@@ -23,7 +23,7 @@ describe('a side door in front of an origin', () => {
     const origin = await HttpOrigin.start((_request, response) => {
       response.writeHead(fails.is ? 500 : status, headers).end(`answer ${origin.asked.length}`)
     })
-    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     return { origin, fails, get: at => fetch(`${doors[at]?.url}/v1/pages/k`) }
   }
 
@@ -50,7 +50,7 @@ describe('a side door in front of an origin', () => {
 
   it('is asked for the path and the query that a key is, where that is wanted, else for one segment', async () => {
     const origin = await HttpOrigin.start((request, response) => { response.end(request.url) })
-    const [door] = await openDoors(1, { groups: { paths: { origin: `${origin.url}/{group}/{+key}` }, items: { origin: `${origin.url}/{group}/{key}` } } })
+    const [door] = await openServers(1, { groups: { paths: { origin: `${origin.url}/{group}/{+key}` }, items: { origin: `${origin.url}/{group}/{key}` } } })
     const asked = async (path: string): Promise<string> => (await fetch(`${door?.url}/v1/${path}`)).text()
     expect(await asked('paths/docs/intro')).to.equal('/paths/docs/intro')
     expect(await asked('paths/docs/intro%3Fpage=2&a=%C3%BC%20%23')).to.equal('/paths/docs/intro?page=2&a=%C3%BC%20%23')
@@ -74,14 +74,14 @@ describe('a side door in front of an origin', () => {
     expect(origin.asked).to.have.length(1)
   })
 
-  it('answers with what is old at once while it is fetched anew, where that is allowed', async () => {
+  it('serves a stale response at once while it is revalidated, if that is allowed', async () => {
     const { origin, get } = await start({ 'cache-control': 'max-age=0, stale-while-revalidate=60' })
     expect(await (await get(0)).text()).to.equal('answer 1')
     await until(async () => (await (await get(0)).text()) !== 'answer 1')
     expect(origin.asked.length).to.be.greaterThan(1)
   })
 
-  it('answers with what is old when the origin fails, where that is allowed, and says the failure where not', async () => {
+  it('serves a stale response when the origin fails, if that is allowed, and reports the failure otherwise', async () => {
     for (const [control, status] of [['max-age=0, stale-if-error=60', 200], ['max-age=0', 500]] as const) {
       const { fails, get } = await start({ 'cache-control': control })
       expect((await get(0)).status).to.equal(200)
@@ -89,7 +89,7 @@ describe('a side door in front of an origin', () => {
       const response = await get(1)
       expect(response.status, control).to.equal(status)
       expect(await response.text()).to.equal(status === 200 ? 'answer 1' : 'answer 2')
-      await closeDoors()
+      await closeServers()
       await stopClusters()
     }
   })
@@ -106,7 +106,7 @@ describe('a side door in front of an origin', () => {
       response.socket?.write(`HTTP/1.1 103 Early Hints\r\nLink: ${links[Number(url?.slice(1))]}\r\nConnection: x\r\nX-Text: \xfc\r\n\r\nHTTP/1.1 102 Processing\r\n\r\n`, 'latin1')
       response.end('page')
     })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const [i, link] of links.entries()) {
       const sent = request(`${door?.url}/v1/pages/${i}`).end()
       const interim: unknown[] = []
@@ -120,7 +120,7 @@ describe('a side door in front of an origin', () => {
     const origin = await HttpOrigin.start(({ url }, response) => {
       response.socket?.end(`HTTP/1.1 ${url?.slice(1)} Odd\r\nCache-Control: max-age=60\r\nX-Text: \xfc\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno`, 'latin1')
     })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const [status, wanted] of [['999', [599, 'no']], ['205', [205, '']], ['200', [200, 'no']]] as const) {
       for (let i = 0; i < 2; i++) {
         const response = await fetch(`${door?.url}/v1/pages/${status}`, { signal: AbortSignal.timeout(5_000) })
@@ -133,7 +133,7 @@ describe('a side door in front of an origin', () => {
   it('keeps no part of a body without a length, when the origin resets the connection or falls silent', async () => {
     let socket: IncomingMessage['socket'] | undefined
     const origin = await HttpOrigin.start(() => {})
-    const [door] = await openDoors(1, { groups: { reset: { origin: `${origin.url}/{key}` }, silent: { origin: `${origin.url}/{key}`, timeout: 1_000 } } })
+    const [door] = await openServers(1, { groups: { reset: { origin: `${origin.url}/{key}` }, silent: { origin: `${origin.url}/{key}`, timeout: 1_000 } } })
     const head = 'HTTP/1.0 200 OK\r\ncache-control: max-age=60\r\n\r\n'
     for (const group of ['reset', 'silent']) {
       origin.handler = request => { (socket = request.socket).write(`${head}half`) }
@@ -150,7 +150,7 @@ describe('a side door in front of an origin', () => {
       if (request.headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60' }).end('whole')
       else response.writeHead(416, { 'cache-control': 'max-age=60', 'content-range': 'bytes */5' }).end()
     })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     expect((await fetch(`${door?.url}/v1/pages/k`, { headers: { range: 'bytes=5-' } })).status).to.equal(416)
     const other = await fetch(`${door?.url}/v1/pages/k`)
     expect([other.status, await other.text()]).to.deep.equal([200, 'whole'])
@@ -160,7 +160,7 @@ describe('a side door in front of an origin', () => {
     const origin = await HttpOrigin.start((request, response) => {
       response.writeHead(200, { 'cache-control': 'max-age=60', vary: 'x-tenant' }).end(`for ${String(request.headers['x-tenant'] ?? 'anybody')}`)
     })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     expect(await (await fetch(`${door?.url}/v1/pages/k`, { headers: { 'x-tenant': 'a' } })).text()).to.equal('for a')
     for (let i = 0; i < 2; i++) {
       const many = await fetch(`${door?.url}/v1/pages:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['k'] }) })
@@ -169,12 +169,12 @@ describe('a side door in front of an origin', () => {
     expect(origin.asked).to.have.length(2)
   })
 
-  it('makes all variants of a key old when the key is expired, and no others', async () => {
+  it('expires all variants of a key when the key is expired, and no others', async () => {
     let version = 1
     const origin = await HttpOrigin.start((request, response) => {
       response.writeHead(200, { 'cache-control': 'max-age=600', vary: 'x-language' }).end(`${String(request.headers['x-language'])} ${version}`)
     })
-    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     const pages = async (key: string): Promise<string[]> => {
       const texts = new Set<string>()
       for (const language of ['en', 'fr', 'de']) {
@@ -211,17 +211,17 @@ describe('a side door in front of an origin', () => {
 
   it('tells the origin the length of a body, whatever the method', async () => {
     const origin = await HttpOrigin.start((request, response) => { request.pipe(response) })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const method of ['OPTIONS', 'POST']) expect(await (await fetch(`${door?.url}/v1/pages/k`, { method, body: 'sent' })).text(), method).to.equal('sent')
   })
 
-  it('leads a redirect to the place that the origin means, with reserved characters in a segment or with UTF-8 that is not percent-encoded', async () => {
+  it('rewrites a redirect to the resource that the origin means, with reserved characters in a segment or with UTF-8 that is not percent-encoded', async () => {
     let location = ''
     const origin = await HttpOrigin.start((request, response) => {
       if (request.url === '/old') response.writeHead(302, { location: Buffer.from(location).toString('latin1') }).end()
       else response.end(request.url)
     })
-    const [door] = await openDoors(1, { groups: { items: { origin: `${origin.url}/{key}` }, paths: { origin: `${origin.url}/{+key}` } } })
+    const [door] = await openServers(1, { groups: { items: { origin: `${origin.url}/{key}` }, paths: { origin: `${origin.url}/{+key}` } } })
     const places = [['/joe%40example.com', '/joe%40example.com'], ['/a%2Fb%25', '/a%2Fb%25'], ['/café', '/caf%C3%A9'], [`${door?.url}/café`, '/caf%C3%A9']] as const
     for (const [said, meant] of places) {
       location = said
@@ -231,7 +231,7 @@ describe('a side door in front of an origin', () => {
 
   it('names the key and its group when the origin breaks off an answer that the owner was asked for', async () => {
     const origin = await HttpOrigin.start(request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: no-store\r\ncontent-length: 9\r\n\r\nhalf') })
-    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     let [tried, said] = [0, '']
     // until the members know that both have a door, each asks the origin itself, and passes on the part that came
     await until(async () => {
@@ -251,7 +251,7 @@ describe('a side door in front of an origin', () => {
       const body = bodies[codings] as Buffer
       response.writeHead(200, { 'cache-control': 'max-age=60', 'transfer-encoding': `${codings}, chunked` }).end(body.subarray(0, body.length - cut))
     })
-    const [door] = await openDoors(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     const read = (codings: string): Promise<string> => fetch(`${door?.url}/v1/pages/${codings}`).then(response => response.ok ? response.text() : 'failed').catch(() => 'failed')
     expect(await read('gzip')).to.equal('failed')
     cut = 0
@@ -259,10 +259,10 @@ describe('a side door in front of an origin', () => {
     expect(origin.asked).to.have.length(3)
   })
 
-  it('gives the old answer within stale-if-error when the origin breaks off an answer that the owner was asked for', async () => {
+  it('serves the stale response within stale-if-error when the origin breaks off an answer that the owner was asked for', async () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=0, stale-if-error=600' }).end('old') })
-    const doors = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    const { url } = doors.find(({ groups }) => groups.get('pages')?.owner('k').self === false) as OpenDoor
+    const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const { url } = doors.find(({ groups }) => groups.get('pages')?.owner('k').self === false) as OpenServer
     const get = async (): Promise<unknown> => fetch(`${url}/v1/pages/k`).then(async response => [response.status, await response.text()])
     expect(await get()).to.deep.equal([200, 'old'])
     origin.handler = request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: max-age=0, stale-if-error=600\r\ncontent-length: 9\r\n\r\nhalf') }
@@ -274,7 +274,7 @@ describe('a side door in front of an origin', () => {
   it('says that the origin was asked when a store owns the key', async () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end('text') })
     const [, app] = await testNodes(2, { member: index => index === 0 ? { store: true } : { weight: 0 } })
-    const { url } = await openAt(app as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const { url } = await openAt(app as OpenServer['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const key of ['a', 'b', 'c', 'd', 'e']) {
       for (const wanted of [[' fwd=miss', false], [' hit', true]]) {
         const response = await fetch(`${url}/v1/pages/${key}`)
@@ -284,16 +284,16 @@ describe('a side door in front of an origin', () => {
     }
   })
 
-  it('keeps compressed answers while a member without a door has the group', async () => {
+  it('keeps compressed answers while a member without an HTTP server has the group', async () => {
     const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60', 'content-encoding': 'gzip' }).end(gzipSync('text')) })
     const [first, worker] = await testNodes(2, { member: index => ({ weight: 1 - index, log: false }) })
     worker?.group('pages')
-    const { url } = await openAt(first as OpenDoor['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const { url } = await openAt(first as OpenServer['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (let i = 0; i < 2; i++) expect(await (await fetch(`${url}/v1/pages/k`)).text()).to.equal('text')
     expect(origin.asked).to.have.length(1)
   })
 
-  it('answers 304 to who has it already', async () => {
+  it('responds with 304 to a client that has the body', async () => {
     const { get, origin } = await start({ 'cache-control': 'max-age=60', etag: 'W/"1"' })
     const { url } = await get(0)
     const response = await fetch(url, { headers: { 'if-none-match': '"0", "1"' } })

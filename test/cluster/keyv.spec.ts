@@ -64,7 +64,7 @@ describe('groupcache/keyv', () => {
         expect(await a.delete('k')).to.equal(false)
       })
 
-      it('forgets a value when its ttl is over', async () => {
+      it('drops a value when its ttl has passed', async () => {
         const [a, b] = pair(`ttl ${version}`)
         await a.set('k', 1, 1_000)
         expect(await b.get('k')).to.equal(1)
@@ -145,7 +145,7 @@ describe('groupcache/keyv', () => {
     expect(await b.get('1')).to.equal(undefined)
   })
 
-  it('says to Keyv 6 of each key whether it was there, and to Keyv 5 whether any was', async () => {
+  it('reports to Keyv 6 whether each key existed, and to Keyv 5 whether any did', async () => {
     for (const [Version, expected] of [[Keyv, [true, false]], [Keyv5, true]] as Array<[typeof Keyv, unknown]>) {
       const keyv = new Version({ store: store(0), namespace: 'many' })
       expect(await keyv.setMany([{ key: 'k', value: 1, ttl: 60_000 }])).to.deep.equal([true])
@@ -153,7 +153,7 @@ describe('groupcache/keyv', () => {
     }
   })
 
-  it('has wrap() of cache-manager run once that takes longer than a second, and once more for all that find it old [long]', async () => {
+  it('has wrap() of cache-manager run once that takes longer than a second, and once more for all that find it stale [long]', async () => {
     const caches = [0, 1].map(member => createCache({ stores: [new Keyv5(), new Keyv5({ store: store(member), namespace: 'slow' })] }))
     const slow = counted(1_500)
     expect(await Promise.all(caches.map(async cache => await cache.wrap('k', slow.make, 60_000)))).to.deep.equal([1, 1])
@@ -272,7 +272,7 @@ describe('groupcache/keyv', () => {
     describe(`wrap() with Keyv ${version}`, () => {
       const pair = (namespace: string): [Keyv, Keyv] => [new Version({ store: store(0), namespace: `${namespace} ${version}` }), new Version({ store: store(1), namespace: `${namespace} ${version}` })]
 
-      it('runs a function once for the cluster, which the others wait for, and once more when it is old', async () => {
+      it('runs a function once for the cluster, which the others wait for, and once more when it is stale', async () => {
         const keyvs = pair('wrapped')
         const count = counted(100)
         const get = async (refreshThreshold?: number): Promise<number[]> => await Promise.all([...keyvs, ...keyvs].map(async keyv => await wrap(keyv, 'k', count.make, { ttl: 60_000, refreshThreshold })))
@@ -353,7 +353,7 @@ describe('groupcache/keyv', () => {
     expect((await rejection(wrap(new Keyv(), 'k', () => 1))).name).to.equal('InvalidParametersError')
   })
 
-  it('tells Keyv 5 and 6 of errors, once', async () => {
+  it('reports errors to Keyv 5 and 6, once', async () => {
     const stopped = await createTestCluster(1)
     const keyvs = [Keyv5 as unknown as typeof Keyv, Keyv].map(Version => new Version({ store: new KeyvGroupcache(stopped.nodes[0] as TestCluster['nodes'][number]) }))
     await stopped.stop()

@@ -6,7 +6,7 @@ import { pino } from 'pino'
 import { command } from '../support/cli.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import { startCluster, stopNodes } from '../support/nodes.js'
-import { closeDoors, openAt } from '../support/side-doors.js'
+import { closeServers, openAt } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { GroupcacheOptions } from '../../src/index.js'
@@ -35,7 +35,7 @@ async function pageData (url: string, isWanted: (look: ClusterSnapshot) => boole
 }
 
 describe('a member without a name', () => {
-  afterEach(closeDoors)
+  afterEach(closeServers)
   afterEach(stopNodes)
 
   it('has its host and pid as its display name at all members, and its peer id as its name', async () => {

@@ -101,7 +101,7 @@ describe('groupcache/next', () => {
     expect(found?.lastModified).to.be.closeTo(Date.now(), 5_000)
   })
 
-  it('forgets pages by tag and by path at both instances, however long their names and many their tags', async () => {
+  it('invalidates pages by tag and by path at both instances, however long their names and many their tags', async () => {
     const path = `_N_T_/${'p'.repeat(1_018)}`
     const many = Array.from({ length: 128 }, (_, i) => `${i}`.padEnd(256, 'é'))
     for (const tag of ['news', path, many[127] as string]) {
@@ -114,7 +114,7 @@ describe('groupcache/next', () => {
     }
   })
 
-  it('forgets what was fetched by tags that are named when it is read', async () => {
+  it('invalidates what was fetched by tags that are named when it is read', async () => {
     const context = { kind: 'FETCH', tags: ['api'], softTags: ['_N_T_/shop'], revalidate: 3_600 }
     const value = { kind: 'FETCH', data: { body: 'x' }, revalidate: 3_600 }
     await a.request().set('hash', value, { fetchCache: true })
@@ -138,7 +138,7 @@ describe('groupcache/next', () => {
     expect(await b.request().get('/begun', PAGE)).to.equal(null)
   })
 
-  it('shows the old page once more after revalidateTag with a profile, and has one instance make it anew', async () => {
+  it('serves the stale page once more after revalidateTag with a profile, and has one instance renew it', async () => {
     await render(a, '/max', 'old', ['soft'])
     await a.request().revalidateTag('soft', { expire: 3_600 })
     const found = [await b.request().get('/max', PAGE), await a.request().get('/max', PAGE)]
@@ -266,7 +266,7 @@ describe('groupcache/next', () => {
     expect(htmlOf(await b.request().get('/late', PAGE))).to.equal('later')
   })
 
-  it('takes for new what is new, and for old what is old, when the clock of the system was set', async () => {
+  it('judges freshness correctly when the clock of the system was set', async () => {
     const { now } = Date
     try {
       for (const [id, shift] of [['ahead', WEEK], ['back', 0], ['far back', -WEEK]] as Array<[string, number]>) {
@@ -287,7 +287,7 @@ describe('groupcache/next', () => {
     }
   })
 
-  it('has a function with "use cache" run once for all that want it at once, and once more when it is old', async () => {
+  it('has a function with "use cache" run once for all that want it at once, and once more when it is stale', async () => {
     const all = Array.from({ length: 10 }, () => [a, b]).flat()
     let runs = 0
     const call = async (at: Instance): Promise<string | undefined> => {
@@ -314,7 +314,7 @@ describe('groupcache/next', () => {
     expect(await textOf(await getting)).to.equal('stored')
   })
 
-  it('takes a page for old that was made of something old, which another instance was making anew', async () => {
+  it('treats a page as stale that was made from a stale entry, which another instance was renewing', async () => {
     await a.use.set('part', Promise.resolve(made('old', { tags: ['part'] })))
     await a.use.updateTags(['part'], { expire: 60 })
     expect(await b.request().get('/of-parts', PAGE)).to.equal(null)
@@ -325,7 +325,7 @@ describe('groupcache/next', () => {
     expect(isOld(await b.request().get('/of-parts', PAGE))).to.equal(true)
   })
 
-  it('tells instances of weight 0 of a revalidation, and does not wait for their store', async () => {
+  it('notifies client-only instances of a revalidation, and does not wait for their store', async () => {
     const own = await createTestCluster(3, { member: index => index === 0 ? { store: true } : { weight: 0 } })
     try {
       const [first, second] = own.nodes.slice(1).map(node => new Site(node).revalidations) as [Site['revalidations'], Site['revalidations']]
@@ -336,7 +336,7 @@ describe('groupcache/next', () => {
     }
   })
 
-  describe('an instance that was given up, and so not told of a revalidation', () => {
+  describe('an instance that was declared dead, and so not notified of a revalidation', () => {
     let own: TestCluster
     let sites: [Site, Site]
     let fences: ReadFence[]
@@ -371,7 +371,7 @@ describe('groupcache/next', () => {
       }
     }
 
-    it('shows the old page to nobody when it wakes', async () => {
+    it('serves the stale page to nobody when it wakes', async () => {
       const handler = new (cacheHandlerOf(() => sites[1]))()
       await handler.set('/frozen', page('old', 'missed'), { cacheControl: FOR_EVER })
       expect(htmlOf(await handler.get('/frozen', PAGE))).to.equal('old')
@@ -389,7 +389,7 @@ describe('groupcache/next', () => {
       expect(await use.get('frozen')).to.equal(undefined)
     })
 
-    it('hears of it though the clock of the other one was set back since it was last asked', async () => {
+    it('learns of it though the clock of the other one was set back since it was last asked', async () => {
       await sites[1].revalidations.pull()
       const { now } = Date
       Date.now = () => now() - 60_000
@@ -398,7 +398,7 @@ describe('groupcache/next', () => {
       expect(sites[1].revalidations.isExpired(['missed'], 1)).to.equal(true)
     })
 
-    it('hears of it when the other one takes it for a member again', async () => {
+    it('learns of it when the other one accepts it as a member again', async () => {
       await revalidateUntold('missed')
       const [first] = own.nodes
       first?.dispatchEvent(new CustomEvent('member:join', { detail: first.members.find(member => !member.self) }))

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { setTimeout as pause } from 'node:timers/promises'
-import { closeDoors, events, openAt } from '../support/side-doors.js'
+import { closeServers, events, openAt } from '../support/http-servers.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import type { GroupOptions, StandaloneGroupcache } from '../../src/index.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
@@ -61,7 +61,7 @@ describe('a night on call', function () {
   let night: Night | undefined
   afterEach(async () => {
     night?.end()
-    await closeDoors()
+    await closeServers()
     await stopClusters()
   })
 
@@ -97,7 +97,7 @@ describe('a night on call', function () {
     await night.until(({ whole: { groups: [group] } }) => group?.maxBytes === 300_000)
   })
 
-  it('has a member that dies, is missing until another one takes its place, and a deploy in which nothing is wrong', async () => {
+  it('has a member that dies, is missing until another one replaces it, and a deploy in which nothing is wrong', async () => {
     night = await Night.begin({ load: key => key }, get => `${get % 300}`)
     await night.looks(3)
     await night.cluster.kill(2)

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { command } from '../support/cli.js'
-import { closeDoors, openAt } from '../support/side-doors.js'
+import { closeServers, openAt } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
@@ -25,7 +25,7 @@ describe('the HTTP server of a store', () => {
     cluster = await createTestCluster(3, { member: index => index < 2 ? { store: true } : { weight: 0 } });
     [store, otherStore, app] = cluster.nodes as [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
   })
-  afterEach(closeDoors)
+  afterEach(closeServers)
   after(() => cluster.stop())
 
   it('locates and removes keys of any group of the cluster, and asks for the token as usual', async () => {

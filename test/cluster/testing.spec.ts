@@ -60,7 +60,7 @@ describe('a test cluster', () => {
     expect(groups).to.have.length(3)
   })
 
-  it('takes what is undefined for what was not said', async () => {
+  it('treats undefined options as absent', async () => {
     await start(2, { handOver: { timeout: 0 }, member: index => ({ name: ['first'][index], handOver: undefined }) })
     await cluster.add({ name: undefined, weight: undefined })
     await cluster.settled()
@@ -73,7 +73,7 @@ describe('a test cluster', () => {
     expect(Math.max(0, ...progress), 'its members hand nothing over').to.equal(0)
   })
 
-  it('kills without a goodbye: others see a failure, what is pending there rejects, and its keys go on', async () => {
+  it('kills a node abruptly: others see a failure, what is pending there rejects, and its keys go on', async () => {
     await start(3)
     const origin = createFakeOrigin()
     const groups = cluster.group('g', { load: origin.load })
@@ -195,7 +195,7 @@ describe('a test cluster', () => {
     expect([failures, origin.calls(key)]).to.deep.equal([[], 1])
   })
 
-  it('carries large values, at the pace of who reads them', async () => {
+  it('carries large values, at the pace of their reader', async () => {
     await start(2)
     const large = 'x'.repeat(20 * 1024 * 1024)
     const [group] = cluster.group('g', { load: () => large })
@@ -277,7 +277,7 @@ describe('a test cluster', () => {
     expect(await waiting).to.include({ name: 'NotStartedError', message: 'the test cluster was stopped' })
   })
 
-  it('refuses what it is not to be used for, and says why', async () => {
+  it('refuses wrong arguments, and says why', async () => {
     await start(3)
     await cluster.kill(2)
     const sync: Array<[() => unknown, string, RegExp]> = [
@@ -324,7 +324,7 @@ describe('a test cluster', () => {
     expect(() => cluster.heal()).to.throw('the test cluster was stopped')
   })
 
-  it('takes no notice of it when the process stood still: what was being loaded is not loaded again', async () => {
+  it('ignores a stall of the process: what was being loaded is not loaded again', async () => {
     await start(2)
     const origin = createFakeOrigin()
     const groups = cluster.group('g', { load: origin.load })
@@ -356,7 +356,7 @@ describe('the clock of members that are all in one process', () => {
   const real = new FakeClock()
   const clock = new SteadyClock(real)
 
-  it('goes with the real one, but for the time in which the process stood still', async () => {
+  it('follows the real one, except while the process stalls', async () => {
     const ends: number[] = []
     const begun = clock.now()
     clock.setTimeout(() => { ends.push(clock.now() - begun) }, 5_000)
@@ -438,7 +438,7 @@ describe('a fake origin', () => {
     expect((await failure).message).to.equal('no k')
   })
 
-  it('refuses options that are none', () => {
+  it('refuses invalid options', () => {
     expect(() => createFakeOrigin({ valeu: () => '' } as never)).to.throw('valeu')
     expect(() => createFakeOrigin({ value: 5 as never })).to.throw('value: expected a function, got 5')
     expect(() => createFakeOrigin({ values: 5 as never })).to.throw('values: expected an object, got 5')

@@ -41,7 +41,7 @@ const WIDER: Record<string, RegExp> = {
   membership: /^simulation\/membership\./,
   metrics: /^cluster\/metrics\./,
   opentelemetry: /^cluster\/traces\./,
-  'side-door': /^cluster\/side-door/,
+  'side-door': /^cluster\/http-server/,
   testing: /^cluster\/testing\./
 }
 const MEMBERS = /^cluster\/(guarantees|lifecycle|secret|bad-input)\./

@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { cli, command, endServed, serve } from '../support/cli.js'
-import { HttpOrigin, closeDoors } from '../support/side-doors.js'
+import { HttpOrigin, closeServers } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import type { Served } from '../support/cli.js'
 
@@ -26,7 +26,7 @@ describe('the command line', function () {
   after(() => rm(folder, { recursive: true }))
   afterEach(async () => {
     await endServed()
-    await closeDoors()
+    await closeServers()
   })
 
   it('serves members that find each other, load once from their origin, and are asked by commands', async () => {

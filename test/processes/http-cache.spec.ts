@@ -5,7 +5,7 @@ import { request } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { endServed, serve } from '../support/cli.js'
-import { HttpOrigin, closeDoors } from '../support/side-doors.js'
+import { HttpOrigin, closeServers } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import type { Served } from '../support/cli.js'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
@@ -31,7 +31,7 @@ describe('groupcache serve in front of an origin', function () {
   })
   after(async () => {
     await endServed()
-    await closeDoors()
+    await closeServers()
   })
   beforeEach(() => { asked = [] })
 
@@ -173,7 +173,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('k?x=y', {}, { group: 'put' })).status).to.equal(400)
   })
 
-  it('answers 304 to who has a body, by its tag or its date, and a part to who wants one', async () => {
+  it('responds with 304 to a matching ETag or date, and with 206 to a range', async () => {
     serves('tagged', { 'cache-control': 'max-age=60', etag: '"a,b"', 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' }, '0123456789')
     await get('tagged')
     const statuses = async (headers: Array<Record<string, string>>): Promise<number[]> => Promise.all(headers.map(async each => (await get('tagged', each)).status))
@@ -248,7 +248,7 @@ describe('groupcache serve in front of an origin', function () {
     expect([await get('part', { range: 'bytes=0-1' }), await get('part')].map(({ status, body }) => `${status} ${String(body)}`)).to.deep.equal(['206 wh', '200 whole'])
   })
 
-  it('passes on what is for the origin alone, and forgets what that changes', async () => {
+  it('passes on what is for the origin alone, and invalidates what that changes', async () => {
     let text = 'old'
     pages.set('/thing', (request, response) => {
       if (request.method === 'GET') response.writeHead(200, { 'cache-control': 'max-age=60' }).end(text)
@@ -265,7 +265,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('k', {}, { method: 'POST', group: 'put' })).status).to.equal(405)
   })
 
-  it('has what is old from the start confirmed by the origin each time, however soon it is asked for again', async () => {
+  it('revalidates a response that is stale on arrival each time, however soon it is asked for again', async () => {
     pages.set('/confirmed', ({ headers }, response) => {
       if (headers['if-none-match'] === '"1"') response.writeHead(304, { 'cache-control': 'no-cache', 'x-seen': String(asked.length) }).end()
       else response.writeHead(200, { 'cache-control': 'no-cache', etag: '"1"', 'x-seen': '1' }).end('body')
@@ -324,7 +324,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(response.headers.get('cache-status')?.match(/groupcache/g)).to.have.length(2)
   })
 
-  it('puts what is said to be whole, for as long as it is said, and changes nothing against a condition', async () => {
+  it('stores a whole PUT for its stated lifetime, and changes nothing if a condition fails', async () => {
     const put = async (headers: Record<string, string>, body = 'v'): Promise<number> => (await get('k', headers, { method: 'PUT', body, group: 'put' })).status
     const read = (): Promise<Got> => get('k', {}, { group: 'put' })
     expect([await put({ 'cache-control': 'max-age=30s' }), await put({ 'content-range': 'bytes 0-0/5' }), (await read()).status]).to.deep.equal([400, 400, 404])

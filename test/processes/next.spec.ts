@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { argumentsOf } from '../support/program.js'
 
 describe('startMember() of groupcache/next', () => {
-  it('has the member stopped before Next.js hears of SIGTERM', () => {
+  it('has the member stopped before Next.js receives SIGTERM', () => {
     const script = argumentsOf(new URL('../support/next-script.ts', import.meta.url))
     const { status, stdout, stderr } = spawnSync(process.execPath, [...script], { encoding: 'utf8', timeout: 25_000 })
     expect(stdout, stderr).to.equal('true NotStartedError')

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { CHROMIUM, openBrowser } from '../support/browser.js'
 import { endServed, serve } from '../support/cli.js'
-import { events } from '../support/side-doors.js'
+import { events } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import { leaveOut } from '../support/leave-out.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
@@ -42,7 +42,7 @@ describe('the live page', function () {
     return { page, faults }
   }
 
-  it('shows that the cache is well, and a member that is killed within 3 s, first and in words', async () => {
+  it('shows that the cache is healthy, and a member that is killed within 3 s, first and in words', async () => {
     const { page, faults } = await open()
     const names = async (): Promise<string[]> => page.locator('#members .name').allInnerTexts()
     expect(await names()).to.deep.equal(['m0', 'm1', 'm2'])
@@ -55,7 +55,7 @@ describe('the live page', function () {
     await page.close()
   })
 
-  it('tells of a member what is known when its name is pressed', async () => {
+  it('shows a member\'s details when its name is pressed', async () => {
     const { page } = await open()
     const dialog = page.getByRole('dialog')
     const told = async (): Promise<string> => {
@@ -79,7 +79,7 @@ describe('the live page', function () {
     await page.close()
   })
 
-  it('forgets a mistyped token, and reads on without any', async () => {
+  it('discards a mistyped token, and reads on without any', async () => {
     const { url } = await serve('guarded', [], ['--group', 'default'], { GROUPCACHE_TOKEN: 't'.repeat(32) })
     const page = await browser.newPage()
     await page.goto(url)
@@ -94,7 +94,7 @@ describe('the live page', function () {
     await page.close()
   })
 
-  it('looks up a key and removes it after a question, all by keyboard; what is hostile stays text', async () => {
+  it('looks up a key and removes it after a confirmation, all by keyboard; what is hostile stays text', async () => {
     const { page, faults } = await open()
     const { url } = members[0] as Served
     const path = `${url}/v1/default/${encodeURIComponent(HOSTILE)}`

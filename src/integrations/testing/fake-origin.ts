@@ -106,7 +106,7 @@ export class FakeOrigin<V> {
   }
 
   /**
-   * Changes the value of a key, like a write to a row. Caches do not notice until they are told to `remove` the key.
+   * Changes the value of a key, like a write to a row. Caches do not notice until the key is removed.
    */
   set (key: string, value: V): void {
     this.#values.set(checkKey(key), value)

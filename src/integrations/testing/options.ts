@@ -34,8 +34,7 @@ export interface TestClusterOptions extends Omit<
   /** Options of a single member, by its index. Names are n0, n1, … unless this says otherwise. */
   member?: ((index: number) => TestMemberOptions) | undefined
   /**
-   * Runs for each member before it joins, later ones included: the place to create what your service has at each
-   * process.
+   * Runs for each member before it joins, later ones included: create here what your service has in each process.
    */
   setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
 }

@@ -195,7 +195,7 @@ describe('what people type', () => {
     expect((await options({}, { GROUPCACHE_CONFIG: '', GROUPCACHE_HTTP_PORT: 'tcp://10.0.0.7:4580', GROUPCACHE_TTL: '' })).http).to.deep.equal({ groups: { default: { ttl: 'heuristic', negativeTtl: 'heuristic' } } })
   })
 
-  it('are the memory of all values, and a place on the ring, for a store, which serves no group of its own', async () => {
+  it('are the memory of all values, and a weight, for a store, which serves no group of its own', async () => {
     const { node, http } = await serveOptions({ discovery: ['none'], 'max-bytes': '4GB' }, { GROUPCACHE_WEIGHT: '2' }, true)
     expect(node).to.include({ store: true, maxBytes: 4_000_000_000, weight: 2 })
     expect(http.groups).to.deep.equal({})

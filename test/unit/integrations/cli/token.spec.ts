@@ -28,7 +28,7 @@ describe('a token as people paste it', () => {
     })
   }
 
-  it('has its quotes named when the side door refuses it', async () => {
+  it('has its quotes named when the HTTP server refuses it', async () => {
     expect((await command(['status', '--url', url], { GROUPCACHE_TOKEN: `"${TOKEN}"` })).err).to.equal(`groupcache: ${url} denied access: the token is wrong: ${EXPECTED} quotes\n`)
   })
 

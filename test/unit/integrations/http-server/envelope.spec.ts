@@ -1,4 +1,4 @@
-// What a side door keeps for a key, and what is no such thing: any member may have stored it.
+// What an HTTP server keeps for a key, and what is no such thing: any member may have stored it.
 
 import { expect } from 'chai'
 import { EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../../src/integrations/http-server/envelope.js'
@@ -7,7 +7,7 @@ import type { Envelope } from '../../../../src/integrations/http-server/envelope
 const GOOD: Envelope = { status: 200, storedAt: 1, fresh: Infinity, staleWhileRevalidate: 2, staleIfError: 0, headers: { etag: '"a"' }, body: Buffer.from('body') }
 const withOther = (other: Partial<Envelope>): Uint8Array => encodeEnvelope({ ...GOOD, ...other })
 
-describe('an answer as a side door keeps it', () => {
+describe('a stored response', () => {
   it('comes out as it went in', () => {
     expect(decodeEnvelope(encodeEnvelope(GOOD))).to.deep.equal(GOOD)
     expect(envelopeTimes(encodeEnvelope(GOOD))).to.deep.equal({ fresh: Infinity, staleWhileRevalidate: 2, staleIfError: 0 })

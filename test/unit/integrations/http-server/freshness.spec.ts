@@ -75,7 +75,7 @@ const DATES: Record<string, string> = {
   'Tuesday, 19-Jan-38 03:14:08 GMT': '2038-01-19T03:14:08Z'
 }
 
-describe('how long an answer of the origin lives', () => {
+describe('the lifetime of a response of the origin', () => {
   for (const [what, status, headers, times, other] of TABLE) {
     it(`with ${what}: ${times === undefined ? 'it is not kept' : `${times.join(', ')} s`}`, () => {
       const verdict = freshnessOf({ status, headers: new Headers(headers) }, DEFAULTS, { ...EXCHANGE, ...other })

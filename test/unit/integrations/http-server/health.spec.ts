@@ -37,7 +37,7 @@ describe('what stands out in a cluster', () => {
     ['one whose name somebody has', member('d', { share: 0 }), 'warn: owns no keys, because another member has its name'],
     ['one that is asked more, and runs another version', member('d', {}, { gets: 60_000, version: '0.2.0' }), 'note: runs version 0.2.0, most run 0.1.0; note: handles 4 times as many gets as the others']
   ]
-  for (const [what, one, expected] of CASES) it(`is told in words: ${what}`, () => { expect(textOf(one)).to.equal(expected) })
+  for (const [what, one, expected] of CASES) it(`is described: ${what}`, () => { expect(textOf(one)).to.equal(expected) })
 
   const GROUPS: Array<[string, Partial<GroupTotal>, string]> = [
     ['one bad record in a thousand gets', { recentFailed: 30, failedAgo: 200, failure: 'no such user', failedKeys: 1 }, ''],
@@ -49,7 +49,7 @@ describe('what stands out in a cluster', () => {
     ['it is full, as caches are', { recentAgain: 900 }, ''],
     ['it loads again what it has dropped', { recentAgain: 9_000 }, 'warn: users has too little memory: 300 values per second are evicted and loaded again']
   ]
-  for (const [what, facts, expected] of GROUPS) it(`is told of a group: ${what}`, () => { expect(groupFindings(group(facts)).map(({ level, text }) => `${level}: ${text}`).join('; ')).to.equal(expected) })
+  for (const [what, facts, expected] of GROUPS) it(`is described for a group: ${what}`, () => { expect(groupFindings(group(facts)).map(({ level, text }) => `${level}: ${text}`).join('; ')).to.equal(expected) })
 
   it('has a sentence of advice, and a paragraph of the manual that is there', () => {
     const headings = readFileSync('docs/troubleshooting.md', 'utf8').match(/^#+ .*$/gm)?.map(heading => heading.replace(/^#+ /, '').toLowerCase().replaceAll(/[^\w -]/g, '').replaceAll(' ', '-'))

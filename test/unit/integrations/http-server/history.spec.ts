@@ -35,7 +35,7 @@ describe('the history of a cluster', () => {
     expect(history.curves()['c']?.filter(rate => rate !== null).every(rate => Math.abs(rate - 10) < 0.1)).to.equal(true)
   })
 
-  it('counts the past of a member once, though it was given up and is back', () => {
+  it('counts the past of a member once, even if it was declared dead and is back', () => {
     const history = new History()
     for (let i = 0; i < 2; i++) history.addPast('a', figuresOf(60_000, { past: [{ ago: 600_000, gets: 0 }] }), Date.now())
     expect(history.columns().gets[10]).to.equal(100)
@@ -51,7 +51,7 @@ describe('the history of a cluster', () => {
     expect(history.length).to.equal(1)
   })
 
-  it('tells what a deploy cost', () => {
+  it('counts the extra loads of a deploy', () => {
     const history = new History()
     const now = Date.now()
     const loaded = (loads: number, second: number): Figures => ({ ...figuresOf(0, { uptime: second * 1_000 }), groups: [{ ...NO_FIGURES, loads }] })

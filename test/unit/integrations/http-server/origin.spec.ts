@@ -89,7 +89,7 @@ describe('a request to an origin fails', () => {
 })
 
 describe('a redirect of an origin whose URLs have a suffix', () => {
-  it('leads to the side door, with a fragment too', () => {
+  it('leads to the HTTP server, with a fragment too', () => {
     const urls = new OriginUrls('http://origin/{key}.json', 'g')
     expect(['/b.json', '/b.json#x'].map(location => [urls.redirected(location, 'a'), urls.keyOf(location, 'a')])).to.deep.equal([['/v1/g/b', 'b'], ['/v1/g/b#x', 'b']])
   })

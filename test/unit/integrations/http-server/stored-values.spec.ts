@@ -1,4 +1,4 @@
-// Values of a side door that another member stored, and no side door would have.
+// Values of an HTTP server that another member stored, and no HTTP server would have.
 
 import { expect } from 'chai'
 import { createApp } from '../../../../src/integrations/http-server/app.js'
@@ -6,7 +6,7 @@ import { encodeEnvelope } from '../../../../src/integrations/http-server/envelop
 import { sideDoorSettings } from '../../../../src/integrations/http-server/options.js'
 import { startNode, stopNodes } from '../../../support/nodes.js'
 
-describe('a value that a member stored in the side door\'s place', () => {
+describe('a value that another member stored in a group of the HTTP server', () => {
   afterEach(stopNodes)
 
   it('is answered with no greater age, nor time that is left, than a header may say', async () => {

@@ -24,13 +24,13 @@ describe('what happened in a cluster', () => {
     expect(timelineOf([report([['leave', 'm1', 500], ['join', 'm1', 20]])], present).marks).to.have.length(2)
   })
 
-  it('takes nobody for dead who has left, though not all have heard of it', () => {
+  it('does not count a member that left as dead, even if some members missed its departure', () => {
     const { marks, missing } = timelineOf([report([['leave', 'm2', 12]]), report([['fail', 'm2', 6], ['fail', 'm3', 5]], [['m2', 6], ['m3', 5]]), report([['leave', 'm3', 90], ['join', 'm3', 60]])], present)
     expect(marks.flatMap(({ kind, name }) => kind === 'fail' ? name : [])).to.deep.equal(['m3'])
     expect(missing.map(({ name }) => name)).to.deep.equal(['m3'])
   })
 
-  it('counts nobody as missing who is back, or whom somebody does not expect any more', () => {
+  it('does not count a member as missing that is back, or was dismissed', () => {
     const { missing, dismissed } = timelineOf([report([], [['a', 50], ['m5', 80], ['m6', 70]]), report([['dismiss', 'm5', 10]])], present)
     expect(missing.map(({ name }) => name)).to.deep.equal(['m6'])
     expect([...dismissed]).to.deep.equal(['id of m5'])

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { createTestCluster } from '../../src/integrations/testing/index.js'
-import { closeDoors, openAt } from '../support/side-doors.js'
+import { closeServers, openAt } from '../support/http-servers.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
 
@@ -10,7 +10,7 @@ describe('the option groups of createSideDoor', () => {
   let cluster: TestCluster
   before(async () => { cluster = await createTestCluster(1) })
   after(async () => {
-    await closeDoors()
+    await closeServers()
     await cluster.stop()
   })
 

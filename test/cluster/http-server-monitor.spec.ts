@@ -1,19 +1,19 @@
-// What the side door of one member tells of its whole cluster, while somebody looks.
+// What the HTTP server of one member tells of its whole cluster, while somebody looks.
 
 import { expect } from 'chai'
-import { closeDoors, events, openAt } from '../support/side-doors.js'
+import { closeServers, events, openAt } from '../support/http-servers.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 
 afterEach(async () => {
-  await closeDoors()
+  await closeServers()
   await stopClusters()
 })
 
-describe('a side door that somebody looks through', () => {
-  it('tells what all members do, what they have of a key, and what was removed', async () => {
+describe('the cluster monitor of an HTTP server', () => {
+  it('reports what all members do, what they have of a key, and what was removed', async () => {
     const nodes = await testNodes(3)
     const groups = nodes.map(cache => cache.group<string>('users', {
       load: (id, { setTags }) => {
@@ -50,7 +50,7 @@ describe('a side door that somebody looks through', () => {
     watched.end()
   })
 
-  it('asks the others while somebody looks, and no longer', async () => {
+  it('asks the others only while it has a subscriber', async () => {
     const nodes = await testNodes(2)
     const { url } = await openAt(nodes[0]!, {})
     const asked: string[] = []
@@ -101,7 +101,7 @@ describe('a side door that somebody looks through', () => {
     late?.resolve()
   })
 
-  it('begins anew for who looks next when it could not go on', async () => {
+  it('restarts for the next subscriber after a failure', async () => {
     const [node] = await testNodes(1)
     const { url } = await openAt(node!, {})
     const broken = node as unknown as { wideRemovals?: () => never }
@@ -114,7 +114,7 @@ describe('a side door that somebody looks through', () => {
     for (const each of [first, second]) each.end()
   })
 
-  it('says what it can of a value that it may not show, and of a key that nobody has', async () => {
+  it('reports what it can of a value that it may not show, and of a key that nobody has', async () => {
     const [node] = await testNodes(1)
     const { url } = await openAt(node!, {})
     await fetch(`${url}/v1/default/k`, { method: 'PUT', body: 'secret', headers: { 'cache-control': 'max-age=60' } })

@@ -1,15 +1,15 @@
-// The side door of real members: values over HTTP, what it refuses, and what it answers to hostile input.
+// The HTTP server of real members: values over HTTP, what it refuses, and what it answers to hostile input.
 
 import { expect } from 'chai'
 import { request } from 'node:http'
 import { run } from '../../src/integrations/cli/run.js'
 import { command } from '../support/cli.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
-import { closeDoors, HttpOrigin, openAt, openDoor, openDoors } from '../support/side-doors.js'
+import { closeServers, HttpOrigin, openAt, openServer, openServers } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 
 afterEach(async () => {
-  await closeDoors()
+  await closeServers()
   await stopClusters()
 })
 
@@ -33,9 +33,9 @@ async function errorOf (response: Response): Promise<string> {
   return ((await response.json()) as { error: { name: string } }).error.name
 }
 
-describe('the side door', () => {
+describe('the HTTP server', () => {
   it('keeps bytes and their type as they were put, for all members', async () => {
-    const [one, other] = await openDoors(2)
+    const [one, other] = await openServers(2)
     const body = Uint8Array.from({ length: 256 }, (_, i) => i)
     for (const key of ['k0', 'k1', 'k2', 'k3']) {
       const put = await fetch(`${one!.url}/v1/default/${key}`, { method: 'PUT', body, headers: { 'content-type': 'image/png' } })
@@ -50,7 +50,7 @@ describe('the side door', () => {
   })
 
   it('lets one of several changes through that rule each other out, whichever members they come through', async () => {
-    const doors = await openDoors(3)
+    const doors = await openServers(3)
     const put = async (headers: Record<string, string>): Promise<number[]> => {
       const statuses = await Promise.all(Array.from({ length: 9 }, async (_, i) => (await fetch(`${doors[i % 3]!.url}/v1/default/k`, { method: 'PUT', body: `${Object.keys(headers).join()} ${i}`, headers })).status))
       return statuses.sort()
@@ -62,12 +62,12 @@ describe('the side door', () => {
   })
 
   it('is found by the program at a URL with blanks after it', async () => {
-    const { url } = await openDoor()
+    const { url } = await openServer()
     for (const blanks of [' ', '/\r']) expect(await command(['status'], { GROUPCACHE_URL: url + blanks })).to.include({ code: 0, err: '' })
   })
 
   it('is not asked by the program at a URL with a password, which it does not show', async () => {
-    const { port } = await openDoor()
+    const { port } = await openServer()
     const { code, err } = await command(['status'], { GROUPCACHE_URL: `http://joe:hunter2@127.0.0.1:${port}` })
     expect(code).to.not.equal(0)
     expect(err).to.include('without a user or password').and.to.not.include('hunter2')
@@ -85,8 +85,8 @@ describe('the side door', () => {
     expect(Number(/ttl=(-?\d+)/.exec(headers.get('cache-status') ?? '')?.[1])).to.be.within(-60, 0)
   })
 
-  it('says of a value that no side door stored that it is none, and gives out the others beside it', async () => {
-    const door = await openDoor()
+  it('reports an error for a value that is not a stored response, and serves the other keys of a batch', async () => {
+    const door = await openServer()
     await fetch(`${door.url}/v1/default/good`, { method: 'PUT', body: 'good' })
     await door.groups.get('default')!.set('bad', Buffer.from('not of a side door'))
     const got = await fetch(`${door.url}/v1/default/bad`)
@@ -96,8 +96,8 @@ describe('the side door', () => {
     expect([values[0]?.error?.name, values[1]?.value?.body]).to.deep.equal(['EnvelopeError', 'good'])
   })
 
-  it('tells every key from every other, however odd', async () => {
-    const door = await openDoor()
+  it('keeps all keys apart, however odd', async () => {
+    const door = await openServer()
     const inQuery = (key: string): string => `${door.url}/v1/default:key?key=${encodeURIComponent(key)}`
     for (const key of ODD_KEYS) expect((await fetch(inQuery(key), { method: 'PUT', body: `value of ${key}` })).status, key).to.equal(204)
     for (const key of ODD_KEYS) {
@@ -110,7 +110,7 @@ describe('the side door', () => {
   })
 
   it('refuses paths that mean different things to different programs', async () => {
-    const door = await openDoor()
+    const door = await openServer()
     for (const path of ['/v1/default/..', '/v1/default/%2e%2E/other/k', '/v1/default/./k', '/v1/default/%zz', '/v1/default/%ff', '/v1/default/k?x=y']) {
       expect((await raw(door.url, path, { method: 'DELETE' })).status, path).to.equal(400)
     }
@@ -124,7 +124,7 @@ describe('the side door', () => {
       if (request.url === '/bad') response.writeHead(500).end()
       else response.end(request.url === '/binary' ? Buffer.from([0xff, 0xfe]) : `value of ${request.url}`)
     })
-    const [door] = await openDoors(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
+    const [door] = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     const response = await fetch(`${door!.url}/v1/pages:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['a', 'bad', 'binary', 5] }) })
     expect(response.status).to.equal(200)
     const { values } = await response.json() as { values: Array<{ key: unknown, value?: { body: string, encoding: string }, error?: { name: string } }> }
@@ -137,7 +137,7 @@ describe('the side door', () => {
   })
 
   it('removes by tag, many, and all', async () => {
-    const [one, other] = await openDoors(2)
+    const [one, other] = await openServers(2)
     const put = async (key: string): Promise<unknown> => fetch(`${one!.url}/v1/default/${key}`, { method: 'PUT', body: 'v', headers: key.startsWith('red') ? { 'cache-tag': 'red, other' } : {} })
     const left = async (): Promise<string[]> => {
       const keys = ['red1', 'red2', 'blue1', 'blue2']
@@ -180,8 +180,8 @@ describe('the side door', () => {
     expect(loaded.filter(id => id === '42')).to.have.length(2)
   })
 
-  it('tells who owns a key, and who would take its place', async () => {
-    const [one, other] = await openDoors(2)
+  it('reports the owner of a key and its successor', async () => {
+    const [one, other] = await openServers(2)
     const ask = async (url: string): Promise<{ owner: { name: string }, successor: { name: string }, cachedAt: Array<{ name: string, where: string }>, unknown: unknown[] }> => (await fetch(`${url}/v1/default:owner?key=a%2Fb`)).json() as never
     const answer = await ask(one!.url)
     const owner = one!.groups.get('default')!.owner('a/b').name
@@ -196,7 +196,7 @@ describe('the side door', () => {
   })
 
   it('shows its cluster, and a member that goes', async () => {
-    const doors = await openDoors(3)
+    const doors = await openServers(3)
     const members = async (): Promise<Array<{ name: string, state: string, share: number }>> => ((await (await fetch(`${doors[0]!.url}/v1/members`)).json()) as { members: never }).members
     // on a busy machine a new member may answer a probe late, and is suspect for a moment
     await until(async () => (await members()).map(({ name, state }) => `${name} ${state}`).join() === 'n0 alive,n1 alive,n2 alive', { what: 'all three are shown as alive' })
@@ -208,7 +208,7 @@ describe('the side door', () => {
   })
 
   it('is healthy while it runs, and ready while its member does', async () => {
-    const door = await openDoor()
+    const door = await openServer()
     expect((await fetch(`${door.url}/healthz`)).status).to.equal(200)
     expect((await fetch(`${door.url}/readyz`)).status).to.equal(200)
     await door.cache.stop()
@@ -218,22 +218,22 @@ describe('the side door', () => {
   })
 
   it('passes metrics on where it is given some', async () => {
-    const [without, withSome] = [await openDoor(), await openDoor({ metrics: async () => 'groupcache_gets_total 1\n' })]
+    const [without, withSome] = [await openServer(), await openServer({ metrics: async () => 'groupcache_gets_total 1\n' })]
     expect((await fetch(`${without.url}/metrics`)).status).to.equal(404)
     expect(await (await fetch(`${withSome.url}/metrics`)).text()).to.equal('groupcache_gets_total 1\n')
   })
 })
 
-describe('the safety of the side door', () => {
+describe('the safety of the HTTP server', () => {
   it('refuses to listen beyond loopback without a token', async () => {
-    const err = await openDoor({ host: '0.0.0.0' }).then(() => undefined, (err: unknown) => err as Error)
+    const err = await openServer({ host: '0.0.0.0' }).then(() => undefined, (err: unknown) => err as Error)
     expect(err).to.include({ name: 'InvalidParametersError' })
     expect(err?.message).to.include('0.0.0.0 is not loopback')
   })
 
-  it('wants the token for changes, and for everything when it listens beyond loopback', async () => {
-    const local = await openDoor({ token: TOKEN })
-    const open = await openDoor({ token: TOKEN, host: '0.0.0.0' })
+  it('wants the token for changes, and foreverything when it listens beyond loopback', async () => {
+    const local = await openServer({ token: TOKEN })
+    const open = await openServer({ token: TOKEN, host: '0.0.0.0' })
     const statusOf = async (port: number, path: string, method = 'GET', headers = {}): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`, { method, headers, ...(method === 'PUT' ? { body: 'v' } : {}) })).status
     expect(await statusOf(local.port, '/v1/status')).to.equal(200)
     expect(await statusOf(open.port, '/v1/status')).to.equal(401)
@@ -253,15 +253,15 @@ describe('the safety of the side door', () => {
     expect(await statusOf(local.port, '/v1/status', 'GET', { authorization: 'Bearer a-wrong-token-of-tests' })).to.equal(401)
   })
 
-  it('stops who guesses at tokens', async () => {
-    const door = await openDoor({ token: TOKEN })
+  it('rate-limits a client that guesses tokens', async () => {
+    const door = await openServer({ token: TOKEN })
     const guess = async (): Promise<number> => (await fetch(`${door.url}/v1/default/k`, { method: 'DELETE', headers: { authorization: 'Bearer a-wrong-token-of-tests' } })).status
     const statuses = await Promise.all(Array.from({ length: 40 }, guess))
     expect(new Set(statuses)).to.deep.equal(new Set([401, 429]))
   })
 
   it('serves no page of another site, whatever name that gives this address', async () => {
-    const door = await openDoor()
+    const door = await openServer()
     for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.evil.example:4580', '[::2]']) {
       expect((await raw(door.url, '/v1/status', { headers: { host } })).status, host).to.equal(403)
     }
@@ -279,7 +279,7 @@ describe('the safety of the side door', () => {
 
   it('beyond loopback is asked for by any name until one is listed, and by its addresses always', async () => {
     const statusFor = async (url: string, host: string): Promise<number> => (await raw(url.replace('0.0.0.0', '127.0.0.1'), '/healthz', { headers: { host } })).status
-    const [open, listed] = [await openDoor({ host: '0.0.0.0', token: TOKEN }), await openDoor({ host: '0.0.0.0', token: TOKEN, allowedHosts: ['cache.example'] })]
+    const [open, listed] = [await openServer({ host: '0.0.0.0', token: TOKEN }), await openServer({ host: '0.0.0.0', token: TOKEN, allowedHosts: ['cache.example'] })]
     expect(await statusFor(open.url, 'evil.example')).to.equal(200)
     for (const host of ['cache.example', 'CACHE.example:80', '10.1.2.3:4580', '[fd00::1]:4580', '127.0.0.1', 'localhost']) expect(await statusFor(listed.url, host), host).to.equal(200)
     for (const host of ['evil.example', '10.1.2.3.evil.example', 'cache.example.evil.example']) expect(await statusFor(listed.url, host), host).to.equal(403)
@@ -287,7 +287,7 @@ describe('the safety of the side door', () => {
 
   it('limits bodies that are put, requests, and what is kept of an origin', async () => {
     const origin = await HttpOrigin.start((_request, response) => response.end('x'.repeat(2_000)))
-    const door = await openDoor({ maxBodyBytes: 1_000, rateLimit: 20, groups: { default: { origin: `${origin.url}/{key}` } } })
+    const door = await openServer({ maxBodyBytes: 1_000, rateLimit: 20, groups: { default: { origin: `${origin.url}/{key}` } } })
     expect(await errorOf(await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: 'x'.repeat(1_001) }))).to.equal('BodyTooLarge')
     expect((await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: 'x'.repeat(1_000) })).status).to.equal(204)
     // a stream, whose length is not known before
@@ -301,7 +301,7 @@ describe('the safety of the side door', () => {
   })
 
   it('sends headers that leave a hostile value nothing to do in a browser', async () => {
-    const door = await openDoor()
+    const door = await openServer()
     await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: '<script>alert(1)</script>', headers: { 'content-type': 'text/html' } })
     const { headers } = await fetch(`${door.url}/v1/default/k`)
     expect(headers.get('content-security-policy')).to.equal("sandbox; default-src 'none'")
@@ -314,7 +314,7 @@ describe('the safety of the side door', () => {
 
   it('asks no origin that leads back to it', async () => {
     const origin = await HttpOrigin.start((_request, response) => response.end())
-    const door = await openDoor({ groups: { default: { origin: `${origin.url}/{key}` } } })
+    const door = await openServer({ groups: { default: { origin: `${origin.url}/{key}` } } })
     origin.handler = ({ headers }, response) => {
       fetch(`${door.url}/v1/default/other`, { headers: { 'cdn-loop': String(headers['cdn-loop']) } }).then(({ status }) => response.writeHead(status).end(), () => response.destroy())
     }

@@ -1,4 +1,4 @@
-// Side doors of today and of the released version in one cluster: each reads what the other keeps.
+// HTTP servers of today and of the released version in one cluster: each reads what the other keeps.
 
 import { expect } from 'chai'
 import { gzipSync } from 'node:zlib'
@@ -6,14 +6,14 @@ import { bootstrap } from '../../src/index.js'
 import { createSideDoor } from '../../src/integrations/http-server/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { buildReleased, hasReleased, importReleased } from '../support/released.js'
-import { HttpOrigin, closeDoors, events } from '../support/side-doors.js'
+import { HttpOrigin, closeServers, events } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import type { Stream } from '@libp2p/interface'
 import type { SideDoor } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 
-describe('side doors of two versions', function () {
+describe('HTTP servers of two versions', function () {
   this.timeout(300_000)
   const doors: SideDoor[] = []
   const others: StandaloneGroupcache[] = []
@@ -21,7 +21,7 @@ describe('side doors of two versions', function () {
   afterEach(async () => {
     await Promise.all(doors.splice(0).map(door => door.close()))
     await Promise.all([stopNodes(), ...others.splice(0).map(node => node.stop())])
-    await closeDoors()
+    await closeServers()
   })
 
   async function openReleased (origin: HttpOrigin, seeds: string[]): Promise<{ url: string, node: StandaloneGroupcache }> {

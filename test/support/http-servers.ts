@@ -1,4 +1,4 @@
-// Side doors of real members, and an HTTP origin that answers as a test says; closed after each test.
+// HTTP servers of real members, and an HTTP origin that answers as a test says; closed after each test.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -12,30 +12,30 @@ import type { AddressInfo } from 'node:net'
 const doors = new Set<SideDoor>()
 const origins = new Set<HttpOrigin>()
 
-export interface OpenDoor extends SideDoor {
+export interface OpenServer extends SideDoor {
   cache: StandaloneGroupcache
 }
 
-export type DoorOptions = Omit<SideDoorOptions, 'cache'>
+export type ServerOptions = Omit<SideDoorOptions, 'cache'>
 
-export async function openDoor (options: DoorOptions = {}): Promise<OpenDoor> {
-  const [door] = await openDoors(1, options)
-  return door as OpenDoor
+export async function openServer (options: ServerOptions = {}): Promise<OpenServer> {
+  const [door] = await openServers(1, options)
+  return door as OpenServer
 }
 
-/** Members n0, n1, …, each with a side door. */
-export async function openDoors (count: number, options: DoorOptions = {}): Promise<OpenDoor[]> {
+/** Members n0, n1, …, each with an HTTP server. */
+export async function openServers (count: number, options: ServerOptions = {}): Promise<OpenServer[]> {
   return Promise.all((await testNodes(count)).map(cache => openAt(cache, options)))
 }
 
-export async function openAt (cache: StandaloneGroupcache, options: DoorOptions): Promise<OpenDoor> {
+export async function openAt (cache: StandaloneGroupcache, options: ServerOptions): Promise<OpenServer> {
   const door = await createSideDoor({ port: 0, ...options, cache })
   doors.add(door)
   return { ...door, cache }
 }
 
 /** To be called before the clusters are stopped. */
-export async function closeDoors (): Promise<void> {
+export async function closeServers (): Promise<void> {
   await Promise.all([...doors].map(door => door.close()))
   await Promise.all([...origins].map(origin => origin.close()))
   doors.clear()
