@@ -16,7 +16,7 @@ const LAYERS: readonly string[][] = [
   ['observability/'],
   ['cluster/', 'transfer/'],
   ['read/'],
-  ['invalidation/', 'transfer/take-over-check.ts'],
+  ['invalidation/'],
   ['cluster/discovery/'],
   ['rpc/'],
   ['transport/'],

@@ -10,7 +10,6 @@ import { SIDE_DOOR_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from './errors.js'
 import { GroupHandle } from './group-handle.js'
 import { nameOption } from './validation.js'
-import { peersOf } from '../cluster/ring-peers.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { Groups } from '../cluster/store-groups.js'
 import type { Monitor } from '../observability/monitor.js'
@@ -86,7 +85,7 @@ export class GroupRegistry {
   /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
   #create<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
     const { groups, memory, cluster, monitor, folder, log } = this.#node
-    const group = new CacheGroup(name, settings, peersOf(cluster.core, name), {
+    const group = new CacheGroup(name, settings, cluster.core.peersOf(name), {
       cluster: this.#node.settings.cluster,
       clock: systemClock,
       random: Math.random,

@@ -267,7 +267,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     // it counts as ready anyway
     await untilAborted(
       signal,
-      Promise.all([this.#cluster.core.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
+      Promise.all([this.#cluster.core.transfers.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
     ).catch(() => {})
   }
 
@@ -277,7 +277,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** Whether a hand-over of values to their new owners is pending or under way. */
   get isHandingOver (): boolean {
-    return this.#cluster.core.replicator.isPending
+    return this.#cluster.core.transfers.handOver.isPending
   }
 
   /** Whether this node is started. Its addresses do not tell: it may have none. */

@@ -73,7 +73,7 @@ export class GroupRing {
 
   /** The members that should have the value of a key: see ring/placement.ts. */
   placement (key: string, copies: 1 | 2): readonly string[] {
-    return placement(this.current, key, copies)
+    return placement(this.current, hash32(key), copies)
   }
 
   /** Whether a member has the group, as far as this node knows. */

@@ -8,14 +8,12 @@ import { Network } from '../rpc/network.js'
 import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
 import { areClientOnly, isLegacy } from './membership/member-record.js'
 import { handleReads } from '../read/handlers.js'
-import { handleTransfers } from '../transfer/handlers.js'
-import { Keeper } from '../transfer/keeper.js'
 import { NameCheck } from './name-check.js'
-import { Replicator } from '../transfer/replicator.js'
 import { Roster } from './roster.js'
+import { GroupTransfer } from '../transfer/group-transfer.js'
 import { Succession } from '../transfer/succession.js'
-import { pause } from '../util/clock.js'
-import { LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { Transfers } from '../transfer/transfers.js'
+import { LEASE } from '../util/constants.js'
 import type { Member } from '../api/types/group.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
@@ -27,10 +25,9 @@ import type { RosterInit } from './roster.js'
 import type { SuccessionInit } from '../transfer/succession.js'
 import type { View } from './view.js'
 import type { Membership } from './membership/membership.js'
+import type { Peers } from '../read/peers.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
-/** Milliseconds between two checks whether this node has received the values of its keys. */
-const SETTLE_LOOK = 10
 /**
  * The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone"
  * before its patience ends (cluster/membership/reach.ts), or it waits for a lease.
@@ -65,11 +62,12 @@ export interface RingCoreInit extends RosterInit {
 export class RingCore {
   readonly roster: Roster
   readonly network: Network
-  readonly replicator: Replicator
+  readonly transfers: Transfers
   readonly names: NameCheck
   readonly succession: Succession
-  readonly keeper: Keeper
   readonly #init: RingCoreInit
+  /** The ring of all members when its last change was reported. */
+  #ring: View['ring']
   readonly coherence: Coherence
 
   constructor (init: RingCoreInit) {
@@ -95,6 +93,7 @@ export class RingCore {
       }
     })
     const { view } = this.roster
+    this.#ring = view.ring
     const answerers = new Answerers(request => {
       const group = this.#group(request.group)
       view.askedBy(request.peer, request.group)
@@ -116,20 +115,28 @@ export class RingCore {
       view,
       network: this.network,
       groups,
-      onStandstill: elapsed => { this.#returned(elapsed) },
+      onStandstill: () => { this.transfers.ringChanged(true) },
       isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
       strangers: () => init.membership().strangers ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
       hasOldMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
-      ownedLately: (keys, group) => this.roster.past.owned(keys, group),
+      ownedLately: (keys, group) => this.transfers.ownedLately(keys, group),
       clock,
       random,
       log
     })
-    const shared = { self, view, groups, network: this.network, coherence: this.coherence, clock, log }
-    this.keeper = new Keeper({ ...shared, inheritsFrom: id => this.succession.inheritsFrom(id), random })
-    this.replicator = new Replicator({ ...shared, onProgress: init.onHandOver })
+    this.transfers = new Transfers({
+      view,
+      groups,
+      network: this.network,
+      coherence: this.coherence,
+      isPredecessor: id => this.succession.isPredecessor(id),
+      hasLeft: id => !view.has(id) && !this.roster.isExcluded(id),
+      clock,
+      random,
+      log
+    }, init.onHandOver)
     this.succession = new Succession({
       self: init.self,
       isFlexible: init.takePlace !== undefined,
@@ -145,7 +152,8 @@ export class RingCore {
     this.#handleClusterRequests(answerers)
     this.coherence.handleRequests(answerers)
     handleReads(answerers, name => this.#group(name))
-    handleTransfers(answerers, { view, groups, keeper: this.keeper, succession: this.succession })
+    this.transfers.handleRequests(answerers)
+    this.succession.handleRequests(answerers)
   }
 
   /** Registers the handlers of the requests that concern the cluster as a whole. */
@@ -175,28 +183,31 @@ export class RingCore {
    * that joins does.
    */
   begin (group: string): void {
-    this.roster.begin(group)
+    this.view.begin(group)
+    this.#group(group).transfer.begin()
     this.coherence.onRingChange()
   }
 
-  /** Resolves when no other member has values left that this node owns now, or after SETTLE_PATIENCE. */
-  async settled (): Promise<void> {
-    const { groups, clock } = this.#init
-    const end = clock.now() + SETTLE_PATIENCE
-    // a group asks the members when it is looked at, so look at all of them
-    while (
-      this.view.isOpen &&
-      clock.now() < end &&
-      Array.from(groups.values(), ({ isSettled }) => isSettled).includes(false)
-    ) { await pause(clock, SETTLE_LOOK) }
+  /** The parts of this node that one of its groups works with. */
+  peersOf (group: string): Peers {
+    const { view, network, coherence } = this
+    return {
+      self: view.self,
+      members: view,
+      ring: view.ringOf(group),
+      network,
+      fence: coherence.fence,
+      removals: coherence,
+      openTransfer: group => new GroupTransfer(this.transfers, group)
+    }
   }
 
   /** From now on gets are answered. */
   open (): void {
+    // the groups that were created before the start get their rings
+    this.transfers.ringChanged()
     this.view.isOpen = true
     this.coherence.start()
-    this.roster.past.start()
-    this.replicator.start()
     this.succession.start()
   }
 
@@ -227,10 +238,8 @@ export class RingCore {
   close (): void {
     this.view.isOpen = false
     this.coherence.stop()
-    this.roster.past.stop()
-    this.replicator.stop()
+    this.transfers.stop()
     this.succession.stop()
-    this.keeper.stop()
     this.names.clear()
   }
 
@@ -240,13 +249,7 @@ export class RingCore {
     this.network.peer(member.peerId).setLeaving(kind === 'leave' && !this.roster.isExcluded(member.peerId.toString()))
     if (kind === 'join') {
       this.coherence.onJoin(member.peerId.toString())
-      // this node may serve values whose keys go to the new member only while it is in contact with that member
-      void this.network
-        .peer(member.peerId)
-        .touch()
-        .then(() => {
-          for (const { memory } of this.#init.groups.values()) memory.inTouch()
-        })
+      this.transfers.onJoin(member.peerId.toString())
     } else this.#lose(member.peerId.toString(), hasEnded ? 'ended' : kind)
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
@@ -269,29 +272,23 @@ export class RingCore {
     this.coherence.onLost(id)
   }
 
-  /** The others may have taken this member's keys over, and have their values for it. */
-  #returned (elapsed: number): void {
-    this.roster.past.returned(elapsed)
-    for (const group of this.#init.groups.values()) group.onRingChange()
-  }
-
   /** Others had taken this node for dead. */
   givenUp (): void {
     this.coherence.resync.onDeclaredDead()
-    this.#returned(TAKE_OVER_WINDOW)
+    this.transfers.ringChanged(true)
   }
 
   #onGone (id: string): void {
     // the member may hold claims even if it owned no keys
     for (const { claims } of this.#init.groups.values()) claims.endOfAbsent()
-    this.keeper.memberGone(id)
+    this.transfers.onGone(id)
   }
 
   #onRing (): void {
     this.names.check()
-    this.coherence.onRingChange(this.roster.past.lost)
-    if (this.view.isOpen) this.keeper.ringChanged()
-    this.replicator.ringChanged()
+    this.coherence.onRingChange(this.view.ring.lostSince(this.#ring))
+    this.#ring = this.view.ring
+    this.transfers.ringChanged()
     void this.updateLease()
     this.#init.onRing()
   }

@@ -3,7 +3,6 @@
 
 import { rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
-import { PastRings } from '../transfer/past-rings.js'
 import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
 import type { Clock } from '../util/clock.js'
@@ -38,7 +37,6 @@ const MAX_EXCLUDED = 10 * MAX_MEMBERS
 
 export class Roster {
   readonly view: View
-  readonly past: PastRings
   readonly #init: RosterInit
   /** Members that the user removed, whatever the others say. */
   readonly #excluded = new Set<string>()
@@ -52,14 +50,6 @@ export class Roster {
       onGroupsChanged: () => { this.#ringChanged() }
     })
     this.view.put(init.self)
-    this.past = new PastRings({
-      self: init.self.id,
-      view: this.view,
-      groups: init.groups,
-      clock: init.clock,
-      onSettled: () => { for (const group of init.groups.values()) group.memory.dropDelivered() },
-      onQuiet: () => { for (const group of init.groups.values()) group.onTakeOverEnd() }
-    })
   }
 
   isExcluded (id: string): boolean {
@@ -89,19 +79,10 @@ export class Roster {
     const isNew = this.view.get(record.id) === undefined
     const put = this.view.put(record)
     if (put === undefined) return
-    if (isNew) {
-      if (this.view.size > 1) this.past.joined()
-      this.#init.onMember('join', put.member)
-    }
+    if (isNew) this.#init.onMember('join', put.member)
     if (put.groupsChanged) this.#init.onGroups?.()
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
-  }
-
-  /** This node begins a group. */
-  begin (group: string): void {
-    this.view.begin(group)
-    this.past.begin(group)
   }
 
   drop (id: string, kind: 'leave' | 'fail', hasEnded = false): void {
@@ -123,16 +104,7 @@ export class Roster {
     this.#isRingChanging = true
     rightAfter(() => {
       this.#isRingChanging = false
-      const { groups, onRing } = this.#init
-      const before = new Map(Array.from(groups.keys(), name => [name, this.past.markOf(name)]))
-      this.past.changed()
-      // a member that joins begins its groups a moment later: until then the others own what they did
-      for (const [name, group] of groups) {
-        if (!this.past.isStarted || this.past.markOf(name) !== before.get(name)) {
-          group.onRingChange(this.past.keepsKeys(name))
-        }
-      }
-      onRing()
+      this.#init.onRing()
     })
   }
 }

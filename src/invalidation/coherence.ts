@@ -2,7 +2,6 @@
 // each other, to the requests of peers, and to the changes of the ring. See docs/internals/removals.md.
 
 import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
-import { TakeOverCheck } from '../transfer/take-over-check.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { CatchUp } from './catch-up.js'
@@ -31,7 +30,6 @@ export class Coherence {
   readonly fence: ReadFence
   readonly sets: SetGate
   readonly remover: Remover
-  readonly takeOverCheck: TakeOverCheck
   readonly #ports: Ports
 
   constructor (ports: Ports) {
@@ -50,7 +48,6 @@ export class Coherence {
     this.fence = this.resync.fence
     this.sets = new SetGate(clock, this.log, this.coordinator, this.catchUp, this.fence)
     this.remover = new Remover(ports, this)
-    this.takeOverCheck = new TakeOverCheck({ ...ports, recent: this.log })
   }
 
   start (): void {
@@ -61,7 +58,6 @@ export class Coherence {
   stop (): void {
     this.remover.stop()
     this.resync.stop()
-    this.takeOverCheck.clear()
   }
 
   /** See {@link Remover.remove}. */
@@ -125,7 +121,6 @@ export class Coherence {
   }
 
   onLost (id: string): void {
-    this.takeOverCheck.forget(id)
     this.catchUp.onLost(id)
     this.resync.onLost(id)
   }

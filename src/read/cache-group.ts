@@ -1,8 +1,8 @@
 // A group as the rest of the node sees it: puts the parts of the read path together, and applies removals, changes of
 // the ring and new settings to them.
 //
-// A get passes through api/group-handle.ts, batch.ts (memory, single-flight) and group-reader.ts (who is asked); at the owner
-// through get-server.ts, loads.ts (previous owners, storing) and loader.ts.
+// A get passes through api/group-handle.ts, batch.ts (memory, single-flight) and group-reader.ts (who is asked); at the
+// owner through get-server.ts, loads.ts (previous owners, storing) and loader.ts.
 
 import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError } from '../api/errors.js'
@@ -11,18 +11,20 @@ import { STAND_IN_TTL } from '../util/constants.js'
 import { Claimant } from './claimant.js'
 import { Claims } from './claims.js'
 import { Loads } from './loads.js'
-import { MovingValues } from './moving-values.js'
+import { GroupState } from './group-state.js'
 import { GroupReader } from './group-reader.js'
 import { GetServer } from './get-server.js'
 import type { GroupStats, StaleFor } from '../api/types/group.js'
 import type { InvalidatedGroup } from '../invalidation/ports.js'
 import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { ServedGet } from '../rpc/served-get.js'
+import type { GroupTransfer } from '../transfer/group-transfer.js'
 import type { Removal, Replacement } from '../rpc/wire/removal.js'
 import type { GroupTerms } from './peers.js'
 import type { GroupSettings } from './settings.js'
 
-export class CacheGroup<V> extends MovingValues<V> implements InvalidatedGroup {
+export class CacheGroup<V> extends GroupState<V> implements InvalidatedGroup {
+  override readonly transfer: GroupTransfer = this.peers.openTransfer(this as CacheGroup<unknown>)
   readonly #loads: Loads<V> = new Loads(this)
   readonly #server: GetServer<V> = new GetServer(this, this.#loads)
   readonly reader: GroupReader<V> = new GroupReader(this, this.#loads)
@@ -157,11 +159,10 @@ export class CacheGroup<V> extends MovingValues<V> implements InvalidatedGroup {
 
   // ---- changes of the ring, and closing ----
 
-  override onRingChange (keepsKeys = false): void {
+  onRingChange (): void {
     this.#loads.onRingChange()
     this.claims.endOfAbsent()
     this.memory.applyTtl(this.defaultTtl(''))
-    super.onRingChange(keepsKeys)
   }
 
   /** Closes the group on this node for good. */

@@ -3,7 +3,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { CodecError, PeerUnreachableError } from '../api/errors.js'
 import { LoadTimes } from '../observability/usage/load-times.js'
-import { GroupMemory } from '../store/group-memory.js'
+import { GroupStore } from '../store/group-store.js'
 import { MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
 import { CycleDetector } from './cycle-detector.js'
 import { Encoder } from './encoder.js'
@@ -57,7 +57,7 @@ export class GroupState<V> {
   readonly clock: Clock
   readonly encoder: Encoder<V>
   /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
-  readonly memory: GroupMemory<V>
+  readonly memory: GroupStore<V>
   /** The gets of this node's callers. They may wait for other members. */
   readonly gets = new Flights((key, since) => this.#mayJoinStrayed(key, since))
   /**
@@ -100,7 +100,7 @@ export class GroupState<V> {
     this.encoder = new Encoder(name, settings)
     this.cycles = new CycleDetector(name, peers, host)
     this.round = new Round(host.clock)
-    this.memory = new GroupMemory({
+    this.memory = new GroupStore({
       ...settings,
       clock: host.clock,
       node: host.memory,

@@ -1,4 +1,4 @@
-// What a group needs from the cluster, which lies above it. cluster/ring-peers.ts provides it.
+// What a group needs from the cluster, which lies above it. RingCore.peersOf() provides it.
 
 import type { Member } from '../api/types/group.js'
 import type { Coherence } from '../invalidation/coherence.js'
@@ -6,7 +6,8 @@ import type { ReadFence } from '../invalidation/read-fence.js'
 import type { Others } from '../rpc/port.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { Content } from '../store/types.js'
-import type { PastPeers } from './past-peers.js'
+import type { GroupTransfer } from '../transfer/group-transfer.js'
+import type { CacheGroup } from './cache-group.js'
 
 /** A member's settings for a group, as far as results depend on them. */
 export interface GroupTerms {
@@ -91,5 +92,6 @@ export interface Peers {
   readonly network: Pick<Others, 'peer' | 'waiting'>
   readonly fence: ReadFence
   readonly removals: Pick<Coherence, 'remove' | 'set'>
-  readonly past: PastPeers
+  /** Called once, while the group is constructed. */
+  openTransfer (group: CacheGroup<unknown>): GroupTransfer
 }

@@ -1,9 +1,10 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
-import { afterPromises, nextRound, rightAfter } from '../util/clock.js'
+import { afterPromises, rightAfter, systemClock, untilNextRound } from '../util/clock.js'
 import { FrameWriter } from './wire/frame-writer.js'
 import { FastStream } from '../transport/fast-stream.js'
 import type { Stream } from '@libp2p/interface'
+import type { Clock } from '../util/clock.js'
 import type { ByteBudget } from './wire/byte-budget.js'
 import type { BytesOrList } from '../transport/fast-path.js'
 
@@ -23,6 +24,7 @@ export class Outbox {
   readonly frames: FrameWriter
   readonly #fast: FastStream
   readonly #owner: OutboxOwner
+  readonly #clock: Clock
   /** Requests written since the last flush. */
   #written = 0
   #isScheduled = false
@@ -30,7 +32,8 @@ export class Outbox {
   #isContinued = false
 
   /** @param budget - for large values; shared by all streams of the node */
-  constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget) {
+  constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget, clock = systemClock) {
+    this.#clock = clock
     this.frames = new FrameWriter(budget)
     this.#fast = new FastStream(stream, owner.onData)
     this.#owner = owner
@@ -89,7 +92,7 @@ export class Outbox {
   #flushLater (): void {
     if (this.#isContinued || this.#isBlocked) return
     this.#isContinued = true
-    nextRound(() => {
+    void untilNextRound(this.#clock).then(() => {
       this.#isContinued = false
       this.flush()
     })

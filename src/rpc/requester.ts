@@ -82,7 +82,7 @@ export class Requester implements Watched {
     this.maxTags = maxTagsOn(stream)
     this.contact = new Contact(peer.toString(), timeout)
     this.#watchdog = new Watchdog(this, clock, timeout)
-    this.#outbox = new Outbox(stream, this, outgoing)
+    this.#outbox = new Outbox(stream, this, outgoing, clock)
     this.#reader = new FrameReader(incoming, (id, failure) => { this.#onAnswer(id, failure) })
     onEnd(stream, err => { this.close(err) })
   }

@@ -101,7 +101,7 @@ export class Responder implements ReplyStream, OutboxOwner {
     this.quotas = init.quotas
     this.maxTags = maxTagsOn(stream)
     this.openedAt = settings.clock.now()
-    this.outbox = new Outbox(stream, this, settings.outgoing)
+    this.outbox = new Outbox(stream, this, settings.outgoing, settings.clock)
     this.#reader = new FrameReader(settings.incoming, (id, failure) => { this.outbox.frames.failed(id, failure) })
     this.#pressure = new BackPressure(stream, () => this.#isWaiting || this.#isBehind, err => { this.close(err) })
     this.#isReady = ready === undefined

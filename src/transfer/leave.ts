@@ -1,13 +1,13 @@
-// How a member leaves. If it has an heir, a member that will take its place, it sends the heir its values first, so
-// that no get waits for a process that has just started. Then the member says that it owns nothing any more, and hands
-// over what is left while it goes on answering. Then it says goodbye.
+// How a member leaves. If a replacement is waiting, the member sends it all values first, so that no get waits for a
+// process that has just started. Then the member announces that it owns nothing any more, and hands over what is left
+// while it goes on answering. Then it says goodbye.
 
 import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT } from '../util/constants.js'
 import type { Clock } from '../util/clock.js'
 import type { Membership } from '../cluster/membership/membership.js'
 import type { RingCore } from '../cluster/ring-core.js'
-import type { HandOverLimits } from './replicator.js'
+import type { HandOverLimits } from './hand-over.js'
 
 export interface Departing {
   membership: Membership
@@ -16,28 +16,29 @@ export interface Departing {
 }
 
 /**
- * The heir's share of the hand-over's time: if the heir hangs, the rest is left to send the other members the most
- * recently used values.
+ * The replacement's share of the hand-over's time: if the replacement hangs, the rest is left to send the other members
+ * the most recently used values.
  */
-const HEIR_SHARE = 3 / 4
+const REPLACEMENT_SHARE = 3 / 4
 
 /**
  * Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it.
  */
 export async function handOver (
-  { membership, core: { succession, replicator }, clock }: Departing,
+  { membership, core: { succession, transfers }, clock }: Departing,
   limits: HandOverLimits
 ): Promise<void> {
   const end = clock.now() + limits.timeout
-  const heir = await within(clock, LEAVE_TIMEOUT, succession.findHeir(), () => undefined)
-  if (heir !== undefined && limits.timeout > 0) {
-    await replicator.bequeath(heir, { ...limits, timeout: HEIR_SHARE * limits.timeout })
+  const replacement = await within(clock, LEAVE_TIMEOUT, succession.findReplacement(), () => undefined)
+  if (replacement !== undefined && limits.timeout > 0) {
+    await transfers.handOver.toReplacement(replacement, { ...limits, timeout: REPLACEMENT_SHARE * limits.timeout })
   }
-  await succession.handOn(heir)
-  if (limits.timeout === 0 || !replicator.hasSomething) return
+  const successor = await succession.handOn(replacement)
+  if (replacement !== undefined && successor === undefined) transfers.handOver.forgetReplacement(replacement)
+  if (limits.timeout === 0 || !transfers.handOver.hasWork) return
   await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
   membership.applyToRing()
-  await replicator.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
+  await transfers.handOver.finish({ ...limits, timeout: Math.max(0, end - clock.now()) })
 }
 
 /**

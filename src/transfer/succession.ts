@@ -1,18 +1,19 @@
-// Passes the ring place of a stopping member to a new process, its heir. A deploy starts new processes before it ends
-// the old ones. So a process that joins an established cluster owns nothing at first, and waits for such a place:
+// Passes the ring position of a stopping member to a new process, its replacement. A deploy starts new processes before
+// it ends the old ones. So a process that joins an established cluster owns nothing at first, and waits:
 //
 //   newcomer ── ESTABLISHED: has the cluster been there for a while? ──► the first member that it meets
-//   member that is about to stop ── HEIR: are you to have my place? ──► newcomer, which is brought the values then; see
-//   replicator.ts member that is about to stop ── SUCCEED: take my place ──► newcomer, which tells all others so
+//   stopping member ── NOMINATE: will you replace me? ──► newcomer, which is then sent the values; see hand-over.ts
+//   stopping member ── SUCCEED: take my position ──► newcomer, which announces that to all others
 //
 // Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
-// member dies, the newcomer takes a place of its own.
+// member dies, the newcomer takes a position of its own.
 
 import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
-import { ESTABLISHED, HEIR, SUCCEED } from '../rpc/messages/transfer.js'
+import { ESTABLISHED, NOMINATE, SUCCEED } from '../rpc/messages/transfer.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
+import type { Answerers } from '../rpc/answerers.js'
 import type { Network } from '../rpc/network.js'
 import type { ClusterAge } from '../rpc/messages/transfer.js'
 import type { Message } from '../rpc/messages/message.js'
@@ -20,16 +21,16 @@ import type { View } from '../cluster/view.js'
 import type { Logger } from '@libp2p/interface'
 
 /** What decides which keys a member owns. */
-export type RingPlace = Pick<MemberRecord, 'name' | 'weight'>
+export type RingPosition = Pick<MemberRecord, 'name' | 'weight'>
 
 export interface SuccessionInit {
-  self: Pick<MemberRecord, 'id' | 'app'> & RingPlace
-  /** This node may take another member's place, since the user gave it no name. */
+  self: Pick<MemberRecord, 'id' | 'app'> & RingPosition
+  /** This node may take another member's position, since the user gave it no name. */
   isFlexible: boolean
   view: View
   network: Pick<Network, 'peer'>
-  /** Resolves when the other members know that this node has a place. */
-  take: (place: RingPlace) => Promise<void>
+  /** Resolves when the other members know that this node has a position. */
+  take: (position: RingPosition) => Promise<void>
   clock: Clock
   log: Logger
 }
@@ -41,45 +42,55 @@ const TOGETHER = 10_000
  * probes, and then the old one waits until traffic goes elsewhere.
  */
 const PATIENCE = 60_000
-/** A member that has named its heir is off the ring within this time. */
-const HANDED_ON = 5_000
+/** A member that has nominated its replacement is off the ring within this time. */
+const HANDED_OVER = 5_000
 /**
- * Time limit for the one member whose answer decides: the first that a newcomer meets, and the heir. In a deploy
+ * Time limit for the one member whose answer decides: the first that a newcomer meets, and the replacement. In a deploy
  * processes stand still for half a second and more, and without that answer all members would move their values twice.
  */
 const DECIDING_TIMEOUT = MAX_STANDSTILL
-/** Time limit for each of several members without a place: some may be frozen, as serverless functions are. */
+/** Time limit for each of several members without a position: some may be frozen, as serverless functions are. */
 const ANSWER_TIMEOUT = 500
-/** The most members without a place that are asked to take one: many may only send gets, and never take a place. */
+/**
+ * The most members without a position that are asked to take one: many may only send gets, and never take a position.
+ */
 const MOST_ASKED = 32
 
 export class Succession {
   readonly #init: SuccessionInit
-  /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no place any more. */
-  #state: 'alone' | 'waits' | 'placed' | 'leaves' = 'placed'
-  #place: RingPlace
-  /** Whether this node had a place when it began to leave. */
-  #hasPlace = false
+  /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no position any more. */
+  #state: 'alone' | 'waits' | 'positioned' | 'leaves' = 'positioned'
+  #position: RingPosition
+  /** Whether this node had a position when it began to leave. */
+  #hasPosition = false
   #startedAt = Infinity
   #started = Promise.withResolvers<void>()
   /** This node has found a cluster that had been there for a while. */
   #hasFoundOne = false
   /** Members are asked one after the other. */
   #meeting = Promise.resolve()
-  /** The member whose place this node is to have. */
+  /** The member that this node is to replace. */
   #predecessor: string | undefined
   #timer: Timer | undefined
 
   constructor (init: SuccessionInit) {
     this.#init = init
-    this.#place = init.self
+    this.#position = init.self
+  }
+
+  handleRequests (answerers: Answerers): void {
+    const { view } = this.#init
+    answerers
+      .on(ESTABLISHED, (_peer, application) => this.ageFor(application))
+      .on(NOMINATE, (peer, weight) => view.has(peer) && this.nominate(peer, weight))
+      .on(SUCCEED, (peer, position) => view.has(peer) && this.succeed(peer, position))
   }
 
   start (): void {
     const { isFlexible, clock, self } = this.#init
     this.#startedAt = clock.now()
-    this.#place = self
-    this.#state = isFlexible ? 'alone' : 'placed'
+    this.#position = self
+    this.#state = isFlexible ? 'alone' : 'positioned'
     this.#hasFoundOne = false
     this.#meeting = Promise.resolve()
     this.#predecessor = undefined
@@ -87,7 +98,7 @@ export class Succession {
   }
 
   stop (): void {
-    this.#state = 'placed'
+    this.#state = 'positioned'
     this.#startedAt = Infinity
     // nobody goes on waiting
     this.#started.resolve()
@@ -96,16 +107,16 @@ export class Succession {
   }
 
   /**
-   * Whether this node may publish its record yet. If it did so too early: 1. it is announced with a place; 2. it turns
-   * out that it has none; 3. values have gone to and fro.
+   * Whether this node may publish its record yet. If it did so too early: 1. it is announced with a position; 2. it
+   * turns out that it has none; 3. values have gone back and forth.
    */
   get mayBeAnnounced (): boolean {
     return this.#state !== 'alone'
   }
 
   /**
-   * To be called before this node sends a peer its record. Resolves when this node knows whether it has a place, unless
-   * the peer runs another application; never rejects.
+   * To be called before this node sends a peer its record. Resolves when this node knows whether it has a position,
+   * unless the peer runs another application; never rejects.
    */
   async meet (id: string): Promise<void> {
     // a member that knows the address may come before this node takes part
@@ -127,37 +138,37 @@ export class Succession {
           return 'new'
         })
     if (this.#state !== 'alone' || age === 'other') return
-    this.#state = age === 'old' ? 'waits' : 'placed'
+    this.#state = age === 'old' ? 'waits' : 'positioned'
     if (age === 'new') return
     this.#hasFoundOne = true
     this.#wait()
     await take({ name: self.name, weight: 0 })
   }
 
-  /** Whether a process of an application may wait for a place if it joins now. */
+  /** Whether a process of an application may wait for a position if it joins now. */
   ageFor (application: string): ClusterAge {
     const { app = '' } = this.#init.self
     if (app !== '' && application !== '' && app !== application) return 'other'
     return this.isEstablished ? 'old' : 'new'
   }
 
-  /** Whether a process that joins now may wait for a place. */
+  /** Whether a process that joins now may wait for a position. */
   get isEstablished (): boolean {
     const isOld = this.#hasFoundOne || this.#init.clock.now() - this.#startedAt >= TOGETHER
-    // a node that calls the cluster established does not wait for a place itself
-    if (isOld && this.#state === 'alone') this.#state = 'placed'
+    // a node that calls the cluster established does not wait for a position itself
+    if (isOld && this.#state === 'alone') this.#state = 'positioned'
     return isOld
   }
 
-  /** A member is about to stop. @returns whether this node becomes its heir */
-  inherit (from: string, weight: number): boolean {
+  /** A member is about to stop. @returns whether this node becomes its replacement */
+  nominate (from: string, weight: number): boolean {
     if (!this.#isFor(from, weight)) return false
     this.#predecessor = from
     return true
   }
 
-  /** Whether this node is a member's heir, and so is sent its values. */
-  inheritsFrom (id: string): boolean {
+  /** Whether this node is to replace a member, and so is sent its values. */
+  isPredecessor (id: string): boolean {
     return this.#predecessor === id
   }
 
@@ -165,40 +176,40 @@ export class Succession {
     return this.#state === 'waits' && (this.#predecessor ?? member) === member && weight === this.#init.self.weight
   }
 
-  /** A member is about to stop. @returns whether this node takes its place */
-  async succeed (from: string, place: RingPlace): Promise<boolean> {
-    if (!this.#isFor(from, place.weight)) return false
-    await this.#take(place)
-    // 1. this node takes the place; 2. it begins to stop, or has stopped, and gives the place up; 3. the timer would
-    //    put it on the ring again
-    if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#look(HANDED_ON)
+  /** A member is about to stop. @returns whether this node takes its position */
+  async succeed (from: string, position: RingPosition): Promise<boolean> {
+    if (!this.#isFor(from, position.weight)) return false
+    await this.#take(position)
+    // 1. this node takes the position; 2. it begins to stop, or has stopped, and gives the position up; 3. the timer
+    //    would put it on the ring again
+    if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#takeOwnAfter(HANDED_OVER)
     return true
   }
 
-  /** This node is about to stop. Resolves with the member that is to have its place; never rejects. */
-  findHeir (): Promise<string | undefined> {
-    this.#hasPlace = this.#state === 'placed'
+  /** This node is about to stop. Resolves with the member that is to replace it; never rejects. */
+  findReplacement (): Promise<string | undefined> {
+    this.#hasPosition = this.#state === 'positioned'
     this.#state = 'leaves'
     this.#stopTimer()
-    return this.#first(HEIR, this.#place.weight, this.#waiting)
+    return this.#first(NOMINATE, this.#position.weight, this.#waiting)
   }
 
   /**
-   * Resolves when another member has this node's place, or no member takes it in time; never rejects.
-   * @param heir - see {@link findHeir}
+   * Resolves with the member that has taken this node's position, if one does so in time; never rejects.
+   * @param replacement - see {@link findReplacement}
    */
-  async handOn (heir: string | undefined): Promise<void> {
+  async handOn (replacement: string | undefined): Promise<string | undefined> {
     const { clock, network } = this.#init
-    if (heir === undefined) {
-      await within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#place, this.#waiting), () => {})
-    } else {
-      await this.#first(SUCCEED, this.#place, [heir], network.peer(heir).isSilent ? ANSWER_TIMEOUT : DECIDING_TIMEOUT)
+    if (replacement === undefined) {
+      return within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#position, this.#waiting), () => undefined)
     }
+    const timeout = network.peer(replacement).isSilent ? ANSWER_TIMEOUT : DECIDING_TIMEOUT
+    return this.#first(SUCCEED, this.#position, [replacement], timeout)
   }
 
   get #waiting (): string[] {
     const { isFlexible, view, self } = this.#init
-    if (!isFlexible || !this.#hasPlace) return []
+    if (!isFlexible || !this.#hasPosition) return []
     return view.members
       .flatMap(({ weight, peerId }) => (weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []))
       .slice(0, MOST_ASKED)
@@ -216,7 +227,7 @@ export class Succession {
       try {
         if (await network.peer(id).call(message, question, { timeout })) return id
       } catch (err) {
-        log('%s does not say whether it takes the place of this node - %e', id, err)
+        log('%s does not say whether it takes the position of this node - %e', id, err)
       }
     }
     return undefined
@@ -224,37 +235,39 @@ export class Succession {
 
   /**
    * To be called when a member has joined, left or died. The values of one that has died are lost, so this node need
-   * not wait for its place.
+   * not wait for its position.
    */
   membersChanged (how: 'join' | 'leave' | 'fail'): void {
     const { view } = this.#init
-    // the predecessor may join again, and then its second copies follow the usual placement
+    // the predecessor may join again, and then its replicas follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
       void this.#take(this.#init.self)
     }
-    // a process that had this place is there again
-    else if (this.#state === 'placed' && this.#timer === undefined && !this.#isOnRing) this.#look(HANDED_ON)
+    // a process that had this position is there again
+    else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
+      this.#takeOwnAfter(HANDED_OVER)
+    }
   }
 
   get #isOnRing (): boolean {
     const { view, self } = this.#init
-    return this.#place.name === self.name || view.holder(this.#place.name) === self.id
+    return this.#position.name === self.name || view.holder(this.#position.name) === self.id
   }
 
   /**
-   * Waits for a place, but only briefly if the ring is empty: the members with places may have gone before this node
-   * saw them.
+   * Waits for a position, but only briefly if the ring is empty: the members with positions may have gone before this
+   * node saw them.
    */
   #wait (): void {
     this.#stopTimer()
     this.#timer = this.#init.clock.setTimeout(() => {
-      this.#look(this.#init.view.ownerCount > 0 ? PATIENCE - HANDED_ON : 0)
-    }, HANDED_ON)
+      this.#takeOwnAfter(this.#init.view.ownerCount > 0 ? PATIENCE - HANDED_OVER : 0)
+    }, HANDED_OVER)
   }
 
-  /** After `ms`, this node takes a place of its own if it has none by then. */
-  #look (ms: number): void {
+  /** After `ms`, this node takes a position of its own if it has none by then. */
+  #takeOwnAfter (ms: number): void {
     this.#stopTimer()
     this.#timer = this.#init.clock.setTimeout(() => {
       this.#timer = undefined
@@ -262,11 +275,11 @@ export class Succession {
     }, ms)
   }
 
-  async #take ({ name, weight }: RingPlace): Promise<void> {
+  async #take ({ name, weight }: RingPosition): Promise<void> {
     this.#stopTimer()
-    this.#state = 'placed'
-    this.#place = { name, weight }
-    await this.#init.take(this.#place)
+    this.#state = 'positioned'
+    this.#position = { name, weight }
+    await this.#init.take(this.#position)
   }
 
   #stopTimer (): void {

@@ -265,26 +265,15 @@ export const MAX_ADDRESSES = 16
 /** One gossip message or one record of a table, encoded. */
 export const MAX_RECORD_BYTES = 8_192
 
-/** Longest time for which a member collects new values in order to send their second copies together. */
-export const COPY_DELAY = 200
-/**
- * Bytes of second copies in one frame, unless a single value is larger. A frame of this size is not split into parts.
- */
-export const MAX_COPIES_BYTES = 56 * 1024
-/** Bytes of second copies sent to one member per millisecond while nobody waits for them: 16 MiB a second. */
-export const COPIED_BYTES_PER_MS = 16 * 1024
-/**
- * Interval of the check that a member still has the second copies that it was sent. Each check also retries a member
- * that was silent.
- */
-export const COPY_CHECK = 2_000
-/**
- * Longest wait of a `set` for its second copy. While the member for that copy is silent, later sets do not wait at all.
- */
-export const COPY_PATIENCE = 1_000
+/** Longest time for which a member collects new values in order to send their replicas together. */
+export const REPLICA_DELAY = 200
+/** Interval of the check that a member still has the replicas that it was sent. It also retries a silent member. */
+export const REPLICA_HEARTBEAT = 2_000
+/** Longest wait of a `set` for its replica. While the holder is silent, later sets do not wait at all. */
+export const REPLICA_PATIENCE = 1_000
 /**
  * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a
- * silent member that was heard within this time counts as busy, and members that want its second copies wait for it.
+ * silent member that was heard within this time counts as busy, and members that want its replicas wait for it.
  * Members that died with the machine have been silent for longer when they are given up.
  */
 export const BUSY_FOR = 3_000
@@ -294,9 +283,9 @@ export const BUSY_FOR = 3_000
  * they load.
  */
 export const TAKE_OVER_WINDOW = 60_000
-/** After a change of the ring, a former owner keeps handed-over values this long, for members that still ask it. */
+/** After a change of the ring, a previous owner keeps handed-over values this long, for members that still ask it. */
 export const HANDED_OVER_TTL = 3_000
-/** Former owners have to answer within this time, or the origin is asked. */
+/** Previous owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
 /**
  * Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets
@@ -316,11 +305,6 @@ export const SETTLE_PATIENCE = 2_000
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
-/**
- * Keys that a member is asked for in one step when there is no hurry. A process that has just started needs ten
- * milliseconds for so many, and answers no get meanwhile.
- */
-export const FEW_KEYS = 64
 
 /**
  * The group by which side doors ask each other; see integrations/http-server/relay.ts. It is no cache, and counts in no

@@ -106,6 +106,14 @@ describe('hand-over:', () => {
       expect(origin.keys).to.deep.equal([keys[0]])
     })
 
+    it('waits for it if the group has no loader', async () => {
+      const { a, keys, release } = await joined({ load: undefined })
+      const found = Promise.all([a.get(keys[0]), a.getMany(keys)])
+      await sleep(2.5 * TAKE_OVER_TIMEOUT)
+      release()
+      expect(await found).to.deep.equal(['old', ['old', 'old']])
+    })
+
     for (const [way, invalidate] of INVALIDATIONS) {
       it(`does not keep a value that a ${way} overtakes, whether it was asked for or sent unasked`, async () => {
         const { a, b, keys, release } = await joined({ load: () => 'loaded' })
@@ -169,6 +177,27 @@ describe('hand-over:', () => {
       expect(keys.map(key => (b.owner(key).self ? b : c).peek(key))).to.deep.equal(keys.map(() => 'set'))
       expect(reports.at(-1)).to.include({ reason: 'stop', offered: keys.length, taken: keys.length }).and.have.property('bytes').that.is.above(20_000 * long.length)
       expect(reports.map(({ isDone }) => isDone).indexOf(true)).to.equal(reports.length - 1)
+    })
+
+    it('sends keys and tags whose characters take several bytes, however many batches they fill', async () => {
+      const cluster = await startCluster(['a', 'b'])
+      const { a, b } = await cluster.group({ load: undefined })
+      const keys = Array.from({ length: 200 }, (_, i) => `鍵${i}`).filter(key => a.owner(key).self)
+      const tags = Array.from({ length: 64 }, (_, i) => `${i}${'札'.repeat(80)}`)
+      await a.setMany(keys.map(key => [key, 'set']), { tags })
+      await cluster.stop('a')
+      expect(keys.map(key => b.peek(key))).to.deep.equal(keys.map(() => 'set'))
+      await b.removeByTag(tags[63] as string)
+      expect(b.stats().items).to.equal(0)
+    })
+
+    it('sends half of a full cache to one other member', async () => {
+      const cluster = await startCluster(['a', 'b'])
+      const { a, b } = await cluster.group({ maxBytes: 200_000, hot: false, load: () => 'x'.repeat(1_000) })
+      await a.getMany(cluster.keys(400, 'a'))
+      const { items } = a.stats()
+      await cluster.stop('a')
+      expect(b.stats().items).to.be.within(0.45 * items, 0.6 * items)
     })
 
     it('sends the values of each group that were used last, up to handOver.maxBytes', async () => {

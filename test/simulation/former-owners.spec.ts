@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
-/** Longer than a load takes, and far less than a former owner has to answer. */
+/** Longer than a load takes, and far less than a previous owner has to answer. */
 const MOMENT = 200
 
 interface Withdrawn { cluster: CalmCluster, staying: SimNode, leaving: SimNode, key: string }
@@ -18,10 +18,11 @@ async function withdrawn (): Promise<Withdrawn> {
   await cluster.done(leaving.group.getMany(KEYS))
   const key = KEYS.find(key => staying.core.view.owner(key) === leaving.id) as string
   // as when its time is up before it comes to this key
-  leaving.core.replicator.stop()
+  leaving.core.transfers.handOver.ringChanged = () => {}
   await cluster.done(leaving.membership.announceWithdrawal())
   leaving.membership.applyToRing()
-  await cluster.run(SETTLED, () => staying.core.view.owner(key) === staying.id && staying.cacheGroup.isSettled)
+  await cluster.run(SETTLED, () => staying.core.view.owner(key) === staying.id)
+  await cluster.done(staying.core.transfers.settled())
   expect([staying.core.view.owner(key), staying.group.peek(key)]).to.deep.equal([staying.id, undefined])
   return { cluster, staying, leaving, key }
 }
@@ -40,7 +41,7 @@ async function timeOfGet ({ cluster, staying, key }: Withdrawn): Promise<number>
   return cluster.now - begin
 }
 
-describe('a former owner that stops', () => {
+describe('a previous owner that stops', () => {
   it('is asked for a value while it still answers', async () => {
     const { cluster, staying, key } = await withdrawn()
     const { loads } = staying.group.stats()
@@ -52,14 +53,6 @@ describe('a former owner that stops', () => {
     const story = await withdrawn()
     await vanish(story)
     expect(await timeOfGet(story)).to.be.below(MOMENT)
-  })
-
-  it('nor one of a key whose offer is taken up after that', async () => {
-    const story = await withdrawn()
-    await vanish(story)
-    const adopted = story.staying.cacheGroup.adopt([story.key], story.leaving.id)
-    expect(await timeOfGet(story)).to.be.below(MOMENT)
-    await story.cluster.done(adopted)
   })
 
   it('nor one of a key that was removed since, of which it would be asked whether it has heard', async () => {

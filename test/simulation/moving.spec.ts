@@ -15,8 +15,8 @@ class Deploy {
   /** Members that callers use. */
   live: SimNode[]
 
-  constructor (seed: number) {
-    this.cluster = new CalmCluster(seed)
+  constructor (seed: number, isUnnamed = false) {
+    this.cluster = new CalmCluster(seed, {}, 'load', isUnnamed)
     this.live = this.cluster.nodes.slice(0, 3)
     this.cluster.start(...this.live)
   }
@@ -26,7 +26,7 @@ class Deploy {
     const at = (i: number): SimNode => this.live[i % this.live.length] as SimNode
     await this.cluster.done(Promise.all(KEYS.map(async (key, i) => {
       for (const turn of [0, 1]) {
-        if (i % 2 === 0) await this.#set(at(i + turn), key)
+        if (i % 2 === 0) await this.set(at(i + turn), key)
         else {
           await at(i + turn).group.remove(key)
           this.#last.set(key, (await at(i).group.get(key)).source)
@@ -35,7 +35,7 @@ class Deploy {
     })))
   }
 
-  async #set (node: SimNode, key: string): Promise<void> {
+  async set (node: SimNode, key: string): Promise<void> {
     const { origin } = this.cluster
     const version = origin.update(key)
     const source = origin.newSource({ key, version, born: 0 })
@@ -81,6 +81,37 @@ describe('values that were written a moment before the ring changes', () => {
         await deploy.write()
         await change(deploy)
         expect(await deploy.lost(), `seed ${seed}`).to.deep.equal([])
+      }
+    })
+  }
+})
+
+describe('values that are set while the ring changes', () => {
+  for (const isUnnamed of [true, false]) {
+    it(`are all there after a deploy of ${isUnnamed ? 'replacements' : 'named members'} at 500 sets a second`, async () => {
+      const deploy = new Deploy(1, isUnnamed)
+      const { cluster, live } = deploy
+      await cluster.run(12_000)
+      await deploy.write()
+      let count = 0
+      const setUntil = async (isOver: () => boolean): Promise<void> => {
+        const sets: Array<Promise<void>> = []
+        while (!isOver()) {
+          sets.push(deploy.set(live[count % live.length] as SimNode, KEYS[count++ % KEYS.length] as string))
+          await cluster.run(2)
+        }
+        await cluster.done(Promise.all(sets))
+      }
+      for (const next of cluster.nodes.slice(3)) {
+        cluster.start(next)
+        const end = cluster.now + 500
+        await setUntil(() => cluster.now >= end)
+        expect(await deploy.lost(), 'after a start').to.deep.equal([])
+        live.push(next)
+        let hasLeft = false
+        void live.shift()?.leave().then(() => { hasLeft = true })
+        await setUntil(() => hasLeft)
+        expect(await deploy.lost(), 'after a stop').to.deep.equal([])
       }
     })
   }

@@ -42,7 +42,18 @@ describe('a process that starts', () => {
     })
   }
 
-  it('has a place of its own at once beside others that have just started, and after a while where nobody stops', async () => {
+  it('fetches the local copies that its predecessor had, which removals still reach', async () => {
+    const { cluster, old, fresh } = await start(8, A_WHILE)
+    const [leaving, other] = old as [SimNode, SimNode]
+    await cluster.done(leaving.leave())
+    await cluster.run(SETTLED)
+    const missing = (): string[] => KEYS.filter(key => fresh.group.peek(key) === undefined)
+    expect([missing(), fresh.group.stats().gets]).to.deep.equal([[], 0])
+    await cluster.done(other.group.removeMany(KEYS))
+    expect(missing()).to.deep.equal(KEYS)
+  })
+
+  it('has a position of its own at once next to others that have just started, and after a while where nobody stops', async () => {
     for (const isOld of [false, true]) {
       const { cluster, fresh, old: [first] } = await start(4, isOld ? A_WHILE : 0)
       expect(count(ownersOf(first as SimNode), fresh) > 0).to.equal(!isOld)
@@ -52,7 +63,7 @@ describe('a process that starts', () => {
   })
 
   for (const [when, ms] of [['lately', A_WHILE], ['long ago', TAKE_OVER_WINDOW + A_WHILE]] as const) {
-    it(`holds up no load of a member that got its keys ${when}, however slow it is once it has its place`, async () => {
+    it(`holds up no load of a member that got its keys ${when}, however slow it is once it has its position`, async () => {
       const { cluster, old, fresh } = await start(7, ms)
       const [leaving, staying] = old as [SimNode, SimNode]
       await cluster.done(leaving.leave())
@@ -73,7 +84,7 @@ describe('a process that starts', () => {
     expect(count(ownersOf(witness as SimNode), fresh)).to.be.greaterThan(0)
   })
 
-  it('takes one place: of two that stop, the keys of the other one go to all', async () => {
+  it('takes one position: of two that stop, the keys of the other one go to all', async () => {
     const { cluster, old, fresh } = await start(6, A_WHILE)
     const [a, b, c] = old as [SimNode, SimNode, SimNode]
     await cluster.done(Promise.all([a.leave(), b.leave()]))

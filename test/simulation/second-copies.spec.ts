@@ -1,7 +1,7 @@
-// In virtual time: with second copies, what a process had that is killed is answered by the next in line, and loaded by nobody.
+// In virtual time: with replicas, what a process had that is killed is answered by the next in line, and loaded by nobody.
 
 import { expect } from 'chai'
-import { REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
+import { REMOVALS_KEPT_FOR, REPLICA_DELAY, REPLICA_PATIENCE } from '../../src/util/constants.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import { SimTransport } from '../support/sim/sim-transport.js'
@@ -11,7 +11,7 @@ const SEEDS = 3
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`)
 /** Until all know of each other, and of a change everything that follows from it. */
 const SETTLED = 8_000
-/** Until each value has a second copy. */
+/** Until each value has a replica. */
 const COPIED = 1_000
 
 class Cluster extends CalmCluster {
@@ -54,7 +54,7 @@ async function each (work: (cluster: Cluster, what: string) => Promise<void>): P
   }
 }
 
-describe('with second copies, what a killed process had', () => {
+describe('with replicas, what a killed process had', () => {
   it('is answered at once, and when all know of it', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     cluster.kill(cluster.nodes[1])
@@ -63,7 +63,7 @@ describe('with second copies, what a killed process had', () => {
     expect(await cluster.loads(), `${what}, later`).to.deep.equal([])
   }))
 
-  it('is answered by the next in line as well when a process is frozen, or cut off, and given up for that', () => each(async (cluster, what) => {
+  it('is answered by the next in line as well when a process is frozen, or cut off, and declared dead for that', () => each(async (cluster, what) => {
     const [, frozen, ...others] = cluster.nodes
     await cluster.run(COPIED)
     frozen.freeze()
@@ -79,7 +79,7 @@ describe('with second copies, what a killed process had', () => {
     expect(await cluster.loads(), what).to.deep.equal([])
   }))
 
-  it('is there for a process that falls silent long after another one has left in order, to which nobody sends anything any more', async () => {
+  it('is there for a process that falls silent long after another one has left gracefully, to which nobody sends anything any more', async () => {
     const cluster = new Cluster(1)
     const [caller, leaving, frozen] = cluster.nodes
     await cluster.fill()
@@ -136,7 +136,7 @@ describe('with second copies, what a killed process had', () => {
     }
   })
 
-  it('has a second copy again, and so outlives all but one', () => each(async (cluster, what) => {
+  it('has a replica again, and so outlives all but one', () => each(async (cluster, what) => {
     for (const node of cluster.nodes.slice(1)) {
       await cluster.run(SETTLED)
       cluster.kill(node)
@@ -152,4 +152,40 @@ describe('with second copies, what a killed process had', () => {
     await cluster.run(SETTLED)
     expect((await cluster.loads()).sort(), what).to.deep.equal(lost.sort())
   }))
+})
+
+describe('a replica', () => {
+  const missingAt = ({ nodes: [owner, holder] }: Cluster): number => owner.group.stats().items - holder.group.stats().secondItems
+
+  it('is sent again when its holder has dropped everything', async () => {
+    const cluster = new Cluster(1, 2)
+    await cluster.fill()
+    await cluster.run(COPIED)
+    cluster.nodes[1].core.coherence.catchUp.dropAll()
+    expect(missingAt(cluster)).to.be.above(0)
+    await cluster.run(3 * SETTLED)
+    expect(missingAt(cluster)).to.equal(0)
+  })
+
+  for (const count of [100, 20_000]) {
+    it(`reaches a holder that was silent while ${count} keys were loaded, and delayed one set`, async () => {
+      const cluster = new Cluster(1, 2)
+      const [owner, holder] = cluster.nodes
+      await cluster.run(SETTLED)
+      const keys = Array.from({ length: count }, (_, i) => `k${i}`).filter(key => owner.group.owner(key).self)
+      const value = await cluster.done(owner.group.get(keys[0] as string))
+      const heal = cluster.cut([owner], [holder])
+      const waits: number[] = []
+      for (const key of keys.slice(0, 2)) {
+        const begin = cluster.now
+        await cluster.done(owner.group.set(key, value, { wait: 'owner' }))
+        waits.push(Math.round(cluster.now - begin))
+      }
+      await cluster.done(owner.group.getMany(keys))
+      await cluster.run(REPLICA_DELAY)
+      heal()
+      await cluster.run(SETTLED)
+      expect([waits, missingAt(cluster)]).to.deep.equal([[REPLICA_PATIENCE, 0], 0])
+    })
+  }
 })

@@ -1,6 +1,5 @@
 // Says which members should have the value of a key: its owner, and the holder of its replica.
 
-import { hash32 } from './hash-ring.js'
 import type { HashRing, RingPeer } from './hash-ring.js'
 
 /**
@@ -13,8 +12,7 @@ import type { HashRing, RingPeer } from './hash-ring.js'
  * @param ring - the ring of the members that have the key's group
  * @param joined - the number of members at the head of the line to skip, as if they had not joined yet
  */
-export function placement (ring: HashRing, key: string, copies: 1 | 2, joined = 0): readonly string[] {
-  const hash = hash32(key)
+export function placement (ring: HashRing, hash: number, copies: 1 | 2, joined = 0): readonly string[] {
   const line = ring.owners(hash, joined + copies)
   const [owner, successor] = line.slice(joined)
   if (owner === undefined || successor === undefined) return line.slice(joined)

@@ -1,151 +1,165 @@
 // The requests that move values and ring positions between members.
 
-import { MAX_NAME_BYTES, MAX_PACKED_BYTES } from '../../util/constants.js'
+import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { FieldWriter } from '../wire/field-writer.js'
-import { readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
-import { WHETHER, answer, done, readTicket, readWhether } from './message.js'
-import type { SentValue } from '../../store/group-memory.js'
-import type { PackedValues } from '../wire/packed-values.js'
+import { readKeys } from '../wire/frames.js'
+import { DONE, WHETHER, answer, done, readTicket } from './message.js'
+import type { Lease } from '../../store/lease.js'
+import type { FieldReader } from '../wire/field-reader.js'
+import type { FieldWriter } from '../wire/field-writer.js'
 import type { Ticket } from '../wire/removal.js'
 import type { Message } from './message.js'
 
-/** Values of one group to send to another member, all read at the same moment. */
-export interface Copies {
-  /**
-   * The number of the bond that the peer keeps them under, from its last answer; 0 = it has named none. See
-   * transfer/keeper.ts.
-   */
-  readonly bond: number
+// A batch of values moves in two nested requests; transfer/receiver.ts says why:
+//
+//   sender ── OFFER ──► receiver
+//             sender ◄── PULL ── receiver
+//             sender ── the batch ──► receiver
+//   sender ◄── what was refused ── receiver
+
+const ROLES = ['owned', 'replica'] as const
+
+export interface Offer {
+  /** Names the batch in the PULL. 0 = there are no values: the offer only renews the lease of the replicas. */
+  readonly id: number
   readonly group: string
-  /** As {@link Replacement.format}. */
-  readonly format: string
-  /** Removals of these values that the sender had heard of when it read them: the newest of each. */
-  readonly heard: readonly Ticket[]
-  readonly values: readonly SentValue[]
+  /** The role that the values get at the receiver. */
+  readonly role: typeof ROLES[number]
 }
 
-/** The peer's answer to {@link Copies}. */
-export interface Copied {
-  /** The bond to name in the next batch; 0 = the peer cannot keep anything now. */
-  readonly bond: number
-  /** false = contact had been lost, and this batch has to be sent again. */
-  readonly isKept: boolean
-  /** Whether the peer still has the earlier batches. */
-  readonly hasOthers: boolean
-  /** Positions of values that the peer did not keep, because they may have been removed. */
+/** 'deferred' = the receiver has taken nothing, but may later. 'declined' = it has no use for such values. */
+const OUTCOMES = ['stored', 'deferred', 'declined'] as const
+
+export interface Receipt {
+  readonly outcome: typeof OUTCOMES[number]
+  /** The indexes of the records that were not stored. */
   readonly refused: readonly number[]
+  /** Changes whenever the receiver has lost its replicas of the sender's values. 0 = not stated. */
+  readonly epoch: number
 }
 
-/** Limit on the values, and on the removals, in one message: their counts have 16 bits. */
-export const MAX_COPIES = 0xffff
-
-/** Asks a member to keep second copies. */
-export const COPY: Message<Copies, Copied> = {
-  name: 'copy',
-  type: 20,
-  write: (fields, copies) => {
-    const { values } = copies
-    writeHead(fields, copies, values.length)
-    for (const [i, { key, bytes, ttl, age, tags }] of values.entries()) {
-      writeTags(fields.text(key).u32(ttlCode(ttl)).f64(age), tags)
-      if (i < values.length - 1 || bytes.byteLength <= MAX_PACKED_BYTES) fields.longBytes(bytes)
-      else {
-        // a large last value has its own buffer, so it is sent without copying
-        fields.u32(bytes.byteLength)
-        return bytes
-      }
-    }
-    return undefined
-  },
-  // the bytes of the values are views of the frame, as those of a SET
-  read: fields => {
-    const copies = {
-      bond: fields.f64(),
-      group: fields.shortText(),
-      format: fields.shortText(),
-      heard: Array.from({ length: fields.u16() }, () => readTicket(fields))
-    }
-    const values: SentValue[] = []
-    // the properties must stay in the order in which the fields were written
-    for (let left = fields.u16(); left > 0; left--) {
-      values.push({
-        key: fields.text(),
-        ttl: ttlOf(fields.u32()),
-        age: fields.f64(),
-        tags: readTags(fields),
-        bytes: fields.longBytes()
-      })
-    }
-    return { ...copies, values }
-  },
+export const OFFER: Message<Offer, Receipt> = {
+  name: 'offer',
+  type: 40,
+  write: (fields, { id, group, role }) => { fields.f64(id).shortText(group).u8(ROLES.indexOf(role)) },
+  read: fields => ({ id: readTicket(fields), group: fields.shortText(), role: readOneOf(fields, ROLES) }),
   answer: answer(
-    (fields, { bond, isKept, hasOthers, refused }) => {
-      fields.f64(bond).u8(Number(isKept)).u8(Number(hasOthers)).u16(refused.length)
-      for (const position of refused) fields.u16(position)
-    },
-    fields => ({
-      bond: fields.f64(),
-      isKept: readWhether(fields),
-      hasOthers: readWhether(fields),
-      refused: Array.from({ length: fields.u16() }, () => fields.u16())
-    })
+    (fields, { outcome, refused, epoch }) => { writeNumbers(fields.u8(OUTCOMES.indexOf(outcome)).f64(epoch), refused) },
+    fields => ({ outcome: readOneOf(fields, OUTCOMES), epoch: readTicket(fields), refused: readNumbers(fields) })
   ),
   quota: 'requests',
+  isSince13: true,
   mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
 
-function writeHead (fields: FieldWriter, { bond, group, format, heard }: Omit<Copies, 'values'>, count: number): void {
-  if (Math.max(count, heard.length) > MAX_COPIES) {
-    throw new RangeError(`expected at most ${MAX_COPIES} values and removals, got ${count} and ${heard.length}`)
-  }
-  fields.f64(bond).shortText(group).shortText(format).u16(heard.length)
-  for (const ticket of heard) fields.f64(ticket)
-  fields.u16(count)
+export interface Pull {
+  /** The {@link Offer.id}; 0 = no values are wanted. */
+  readonly id: number
+  readonly group: string
+  /** The fingerprint of the group's ring at the asker; see {@link HashRing.mark}. */
+  readonly mark: number
+  /** Removals that the asker knows of, and that the sender has not confirmed yet. */
+  readonly tickets: readonly Ticket[]
 }
 
-/** As {@link COPY}, for values that are already serialised. */
-export function copyOfPacked (copies: Omit<Copies, 'values'>, { count, bytes }: PackedValues): typeof COPY {
-  const fields = new FieldWriter()
-  writeHead(fields, copies, count)
-  const parts = [fields.bytes, bytes]
-  return { ...COPY, write: () => parts }
+/** Whether a member still holds values that the asker owns. 'unknown' = the two have different rings. */
+const HOLDINGS = ['none', 'some', 'unknown'] as const
+
+/** The answer to a {@link Pull}. All of it describes the same moment. */
+export interface Pulled {
+  /** The tickets of the question that the sender has not heard of. */
+  readonly unheard: readonly Ticket[]
+  /** Removals that the sender has applied, and whose notifications may still be on their way. */
+  readonly inProgress: readonly Ticket[]
+  readonly holding: typeof HOLDINGS[number]
+  readonly format: string
+  /** The values, as store/records.ts packs them. */
+  readonly records: Uint8Array
+  /** Set by the asking end. */
+  lease?: Lease
 }
 
-/** As {@link COPY}, for keys that the receiver owns now. */
-export const GIVE: typeof COPY = { ...COPY, name: 'give', type: 24 }
-
-/**
- * Asks for which of the asker's keys in a group a peer has values, on the ring with the mark `ring`. The answer is the
- * {@link hash32} of each key; undefined = the peer has another ring, or more than `most` values. See
- * read/former-owners.ts.
- */
-export const HELD: Message<
-  { readonly group: string; readonly ring: number; readonly most: number },
-  readonly number[] | undefined
-> = {
-  name: 'held',
-  type: 26,
-  write: (fields, { group, ring, most }) => { fields.f64(ring).u32(most).shortText(group) },
-  read: fields => ({ ring: fields.f64(), most: fields.u32(), group: fields.shortText() }),
-  answer: answer((fields, hashes) => {
-    fields.u8(Number(hashes !== undefined)).u32(hashes?.length ?? 0)
-    for (const hash of hashes ?? []) fields.u32(hash)
-  }, fields => {
-    const isSaid = readWhether(fields)
-    const count = fields.u32()
-    if (!isSaid && count > 0) throw new ProtocolViolationError(`${count} hashes by a member that does not say what it has`)
-    const hashes: number[] = []
-    // grow with the data that is really there, not with the count that the frame announces
-    while (hashes.length < count) hashes.push(fields.u32())
-    return isSaid ? hashes : undefined
-  }),
+export const PULL: Message<Pull, Pulled> = {
+  name: 'pull',
+  type: 41,
+  write: (fields, { id, group, mark, tickets }) => { writeNumbers(fields.f64(id).shortText(group).f64(mark), tickets) },
+  read: fields => (
+    { id: readTicket(fields), group: fields.shortText(), mark: readTicket(fields), tickets: readNumbers(fields) }
+  ),
+  answer: {
+    ...answer<Pulled>((fields, { unheard, inProgress, holding, format, records }) => {
+      writeNumbers(writeNumbers(fields, unheard), inProgress).u8(HOLDINGS.indexOf(holding)).shortText(format)
+      return records
+    }, fields => ({
+      unheard: readNumbers(fields),
+      inProgress: readNumbers(fields),
+      holding: readOneOf(fields, HOLDINGS),
+      format: fields.shortText(),
+      records: fields.rest()
+    })),
+    onLease: (pulled, lease) => { pulled.lease = lease }
+  },
   quota: 'requests',
+  isSince13: true,
+  awaitsCatchUp: true,
+  mayBeLarge: () => true,
   subject: ({ group }) => ({ group })
 }
 
-// These requests decide who takes a stopping member's place on the ring: see transfer/succession.ts.
+/** A member that is about to stop names the keys of its hottest local copies to its replacement. */
+export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly string[] }, void> = {
+  name: 'warm_up',
+  type: 42,
+  write: (fields, { group, keys }) => {
+    fields.shortText(group).u16(keys.length)
+    for (const key of keys) fields.text(key)
+  },
+  read: fields => ({ group: fields.shortText(), keys: readKeys(fields) }),
+  answer: DONE,
+  quota: 'requests',
+  isSince13: true,
+  mayBeLarge: () => true,
+  subject: ({ group }) => ({ group })
+}
+
+function writeNumbers (fields: FieldWriter, numbers: readonly number[]): FieldWriter {
+  fields.u32(numbers.length)
+  for (const number of numbers) fields.f64(number)
+  return fields
+}
+
+function readNumbers (fields: FieldReader): number[] {
+  const numbers: number[] = []
+  // grows with the data that is really there, not with the count that the frame announces
+  for (let left = fields.u32(); left > 0; left--) numbers.push(readTicket(fields))
+  return numbers
+}
+
+function readOneOf<T> (fields: FieldReader, choices: readonly T[]): T {
+  const code = fields.u8()
+  const choice = choices[code]
+  if (choice === undefined) throw new ProtocolViolationError(`a code of ${code}, expected less than ${choices.length}`)
+  return choice
+}
+
+/** Declares a transfer request of version 0.1. Its question is skipped, and its answer is a fixed refusal. */
+function refused (name: string, type: number, refusal: readonly number[]): Message<void, void> {
+  const skip = (fields: FieldReader): void => { fields.rest() }
+  return { name, type, write: () => {}, read: skip, answer: answer(() => Uint8Array.from(refusal), skip) }
+}
+
+/** To a member of version 0.1, this answer means that the receiver cannot keep any values now. */
+const KEEPS_NOTHING = new Array<number>(12).fill(0)
+
+export const LEGACY_TRANSFERS = [
+  refused('copy', 20, KEEPS_NOTHING),
+  refused('give', 24, KEEPS_NOTHING),
+  // an empty list of values
+  refused('held', 26, [1, 0, 0, 0, 0])
+]
+
+// These requests decide who takes a stopping member's position on the ring: see transfer/succession.ts.
 
 /** Whether a cluster has existed for a while; 'other' = it belongs to another application. */
 export type ClusterAge = 'new' | 'old' | 'other'
@@ -153,7 +167,7 @@ export type ClusterAge = 'new' | 'old' | 'other'
 const AGES = ['new', 'old', 'other'] as const satisfies readonly ClusterAge[]
 
 /**
- * A joining process asks whether the cluster is old enough to wait for a stopping member's place. It names its
+ * A joining process asks whether the cluster is old enough to wait for a stopping member's position. It names its
  * application; empty = its user named the cluster.
  */
 export const ESTABLISHED: Message<string, ClusterAge> = {
@@ -166,10 +180,10 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
 }
 
 /**
- * A member that is about to stop sends its weight, and asks whether the peer will take its place. If so, it sends its
+ * A member that is about to stop sends its weight, and asks whether the peer will replace it. If so, it sends its
  * values first.
  */
-export const HEIR: Message<number, boolean> = {
+export const NOMINATE: Message<number, boolean> = {
   name: 'heir',
   type: 29,
   write: (fields, weight) => { fields.f64(weight) },
@@ -177,7 +191,7 @@ export const HEIR: Message<number, boolean> = {
   answer: WHETHER
 }
 
-/** Asks a peer to take the place of this stopping member, unless the peer has a place already. */
+/** Asks a peer to take the position of this stopping member, unless the peer has one already. */
 export const SUCCEED: Message<{ readonly name: string, readonly weight: number }, boolean> = {
   name: 'succeed',
   type: 28,

@@ -1,11 +1,14 @@
 // Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
 // heard of, and the keys that it owns.
 
+import { RecordReader } from '../../store/records.js'
 import { SavedValues } from './saved-values.js'
-import type { SentValue } from '../../store/group-memory.js'
 import type { RingCore } from '../../cluster/ring-core.js'
 import type { SavedValuesInit } from './saved-values.js'
 import type { CacheGroup } from '../../read/cache-group.js'
+
+/** Bytes of the values that are copied out of a group's memory at a time. */
+const BATCH_BYTES = 64 * 1024
 
 export interface ValuesOfMemberInit extends Pick<
   SavedValuesInit,
@@ -24,6 +27,15 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
   return new SavedValues({
     ...init,
     groups,
+    * valuesOf (group) {
+      const { clock } = init
+      const snapshot = groups.get(group)?.memory.snapshot(clock.now(), role => role === 'owned' || role === 'moving')
+      for (let batch; (batch = snapshot?.next(clock.now(), BATCH_BYTES)) !== undefined;) {
+        for (const record = new RecordReader(batch.bytes); record.next();) {
+          yield { key: record.key, bytes: record.value, ttl: record.ttl, age: record.age, tags: record.tags }
+        }
+      }
+    },
     others: () => view.others(),
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
@@ -33,20 +45,18 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
     mayTake: () => coherence.mayTakeOver(),
-    take: (group, format, values, { heard, since }) => {
-      const { takeOverCheck } = coherence
-      const isCurrent = ({ key, tags }: SentValue): boolean =>
-        takeOverCheck.remembersAll(since) &&
-        takeOverCheck.hasOutlived(ticket => heard.has(ticket), group, key, tags)
-      const server = groups.get(group)
-      const taken = values.filter(isCurrent).map(value => server?.takeOver(value, format))
+    take: (name, format, values, { heard, since }) => {
+      const group = groups.get(name)
+      const now = init.clock.now()
+      const current = values.filter(({ key, tags }) => coherence.log.isCurrent(name, key, tags, since, heard))
       // a codec without a format counts as the right one if it can decode a value
-      return (
-        taken.length === 0 ||
-        taken.includes(true) ||
-        (format !== '' && format === server?.format) ||
-        awaitsCodec(group)
-      )
+      const readable = current.filter(({ bytes }) => group?.encoder.isReadable(format, bytes))
+      for (const value of readable) {
+        if (group === undefined || group.memory.describe(value.key, now, 'owned') !== undefined) continue
+        group.memory.put(value.key, value, now, 'owned')
+        group.transfer.takenOver++
+      }
+      return current.length === 0 || readable.length > 0 || awaitsCodec(name)
     }
   })
 }

@@ -11,7 +11,7 @@ import { PeersSeen } from './peers-seen.js'
 import { isFull } from './disk.js'
 import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfRun, Removed, unmetSince } from './runs.js'
 import { readSealed, SealedWriter } from './sealed-file.js'
-import type { SentValue } from '../../store/group-memory.js'
+import type { Content } from '../../store/types.js'
 import type { Clock } from '../../util/clock.js'
 import type { Member } from '../../api/types/group.js'
 import type { Ticket } from '../../rpc/wire/removal.js'
@@ -19,25 +19,19 @@ import type { PeersSeenInit } from './peers-seen.js'
 import type { EndedRun, Run, Moment, ShutdownRecord } from './runs.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 
-/** The part of a group that is needed to write its values to the folder. */
-export interface SavedGroup {
-  readonly format: string
-  readonly memory: {
-    /**
-     * Keys of all fresh values in main, most recently used first. Values that a stopping member has handed over are
-     * among them.
-     */
-    left (): Iterable<{ key: string }>
-    toSend (key: string): SentValue | undefined
-  }
-}
+export interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
 
 export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   /** The peer id of this process. */
   self: string
   storage: Storage
   keys: readonly FolderKey[]
-  groups: ReadonlyMap<string, SavedGroup>
+  groups: ReadonlyMap<string, { readonly format: string }>
+  /**
+   * The fresh values that this process owns or has handed over, the most recently used first. Each is valid until the
+   * next.
+   */
+  valuesOf: (group: string) => Iterator<SavedValue>
   /** Peer ids of the other members. */
   others: () => readonly string[]
   /** Whether this process has looked for other members wherever it can. */
@@ -63,7 +57,7 @@ export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   take: (
     group: string,
     format: string,
-    values: readonly SentValue[],
+    values: readonly SavedValue[],
     removals: { heard: ReadonlySet<Ticket>; since: number }
   ) => boolean
   /** The present moment, by clocks that go on while no process runs. */
@@ -440,15 +434,12 @@ export class SavedValues {
     const files = new Map<string, SealedWriter>()
     let bytes = 0
     try {
-      for (const { group, key } of inTurns(groups)) {
+      for (const [group, value] of inTurns(groups.keys(), this.#init.valuesOf)) {
         if (clock.now() >= end || bytes >= maxBytes) break
-        const server = groups.get(group) as SavedGroup
-        const value = server.memory.toSend(key)
-        if (value === undefined) continue
         let file = files.get(group)
         if (file === undefined) {
           files.set(group, file = new SealedWriter(storage, `${part}/${fileOf(group)}`, keys[0]))
-          await file.add(server.format)
+          await file.add(groups.get(group)?.format)
         }
         const before = file.size
         const { ttl, age, tags } = value
@@ -493,13 +484,14 @@ export class SavedValues {
   }
 }
 
-function * inTurns (groups: ReadonlyMap<string, SavedGroup>): Generator<{ group: string, key: string }> {
-  const sources = new Map(Array.from(groups, ([group, { memory }]) => [group, memory.left()[Symbol.iterator]()]))
+/** Yields one value of each group in turn. */
+function * inTurns (groups: Iterable<string>, valuesOf: SavedValuesInit['valuesOf']): Generator<[string, SavedValue]> {
+  const sources = new Map(Array.from(groups, group => [group, valuesOf(group)]))
   while (sources.size > 0) {
-    for (const [group, left] of sources) {
-      const next = left.next()
+    for (const [group, values] of sources) {
+      const next = values.next()
       if (next.done === true) sources.delete(group)
-      else yield { group, key: next.value.key }
+      else yield [group, next.value]
     }
   }
 }

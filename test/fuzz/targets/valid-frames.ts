@@ -7,7 +7,6 @@ import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { MISSED, SET } from '../../../src/rpc/messages/invalidation.js'
 import type { Ask } from '../../../src/rpc/wire/ask.js'
 import type { FoundValues } from '../../../src/rpc/wire/found-values.js'
-import type { Copied, Copies } from '../../../src/rpc/messages/transfer.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, Replacement } from '../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
@@ -72,22 +71,10 @@ function aFound (random: Random): FoundValues {
   return found.finish(random.pick(['', 'json']))
 }
 
-function someCopies (random: Random): Copies {
-  return {
-    bond: random.u32(),
-    group: random.pick(GROUPS),
-    format: random.text(12),
-    heard: random.list(3, () => aTicket(random)),
-    values: random.list(3, () => ({ key: random.text(), bytes: random.bytes(random.size(100)), ttl: aTtl(random), age: random.u32(), tags: tags(random) }))
-  }
-}
-
 type Declared = typeof messages
 type KindName = { [K in keyof Declared]: Declared[K] extends { answer: unknown, name: string } ? K : never }[keyof Declared]
 /** `isOpen`: later versions may add to it, so what is read is not written as the same bytes. */
 interface Samples<M extends { read: (...args: never[]) => unknown, answer: { read: (...args: never[]) => unknown } }> { question: (random: Random) => ReturnType<M['read']>, answer: (random: Random) => ReturnType<M['answer']['read']>, isOpen?: true }
-
-const copied = (random: Random): Copied => ({ bond: random.u32(), isKept: random.chance(0.5), hasOthers: random.chance(0.5), refused: random.list(3, () => random.int(65_536)) })
 
 /** Questions and answers of each kind that messages.ts declares: without those of a new kind, this does not compile. */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
@@ -106,8 +93,15 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },
   DAY: { question: random => random.bytes(40), answer: () => undefined },
   DISMISS: { question: random => ({ name: random.text(8), id: random.text(8) }), answer: () => undefined },
-  GIVE: { question: someCopies, answer: copied },
-  COPY: { question: someCopies, answer: copied },
+  OFFER: {
+    question: random => ({ id: aTicket(random), group: random.pick(GROUPS), role: random.pick(['owned', 'replica'] as const) }),
+    answer: random => ({ outcome: random.pick(['stored', 'deferred', 'declined'] as const), refused: random.list(3, () => random.int(2_048)), epoch: aTicket(random) })
+  },
+  PULL: {
+    question: random => ({ id: aTicket(random), group: random.pick(GROUPS), mark: aTicket(random), tickets: random.list(3, () => aTicket(random)) }),
+    answer: random => ({ unheard: random.list(3, () => aTicket(random)), inProgress: random.list(3, () => aTicket(random)), holding: random.pick(['none', 'some', 'unknown'] as const), format: random.text(12), records: random.bytes(random.size(100)) })
+  },
+  WARM_UP: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: () => {} },
   FIGURES: {
     isOpen: true,
     question: random => ({ past: random.chance(0.5), ...(random.chance(0.5) ? { news: true } : {}), keys: random.list(4, () => aKey(random)) }),
@@ -125,9 +119,8 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   },
   CATCH_UP: { question: random => random.u32(), answer: random => random.chance(0.3) ? 'all' : random.list(5, () => announced(random)) },
   PING: { question: () => {}, answer: () => {} },
-  HELD: { question: random => ({ group: random.pick(GROUPS), ring: random.u32(), most: random.u32() }), answer: random => random.chance(0.2) ? undefined : Array.from({ length: random.int(5) }, () => random.u32()) },
   ESTABLISHED: { question: random => random.text(), answer: random => random.pick(['new', 'old', 'other']) },
-  HEIR: { question: random => random.u32(), answer: random => random.chance(0.5) },
+  NOMINATE: { question: random => random.u32(), answer: random => random.chance(0.5) },
   SUCCEED: { question: random => ({ name: random.pick(GROUPS), weight: random.u32() }), answer: random => random.chance(0.5) },
   PROBE: { question: random => `p${random.text()}`, answer: random => random.pick(['answers', 'silent', 'gone']) }
 }

@@ -6,7 +6,6 @@ import { GroupHandle } from '../../../src/api/group-handle.js'
 import { Membership } from '../../../src/cluster/membership/membership.js'
 import { RingCore } from '../../../src/cluster/ring-core.js'
 import { Usage } from '../../../src/observability/usage/usage.js'
-import { peersOf } from '../../../src/cluster/ring-peers.js'
 import { groupSettings } from '../../../src/read/settings.js'
 import { encodeGroups } from '../../../src/cluster/group-terms.js'
 import { valuesOfMember } from '../../../src/transfer/folder/of-member.js'
@@ -101,7 +100,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   })
   const addGroup: Member['addGroup'] = (name, options) => {
     const host = { cluster: '', clock, random, log, usage: new Usage() }
-    const cacheGroup = new CacheGroup(name, groupSettings(options), peersOf(core, name), host)
+    const cacheGroup = new CacheGroup(name, groupSettings(options), core.peersOf(name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle(cacheGroup) }
   }

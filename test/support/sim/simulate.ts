@@ -13,7 +13,7 @@ import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
 import { Workload } from './workload.js'
-import { COPY_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/util/constants.js'
+import { REPLICA_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/util/constants.js'
 import { TIMINGS } from '../../../src/cluster/membership/timings.js'
 import { seeded } from '../seeds.js'
 import type { TimingPreset } from '../../../src/api/types/groupcache.js'
@@ -224,7 +224,7 @@ class Run {
       // there is none where all others still wait for a place
       const [owner, second] = victim.core.view.ringOf('crashes').placement(key, 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
-      return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.forgotAt(key) ?? -Infinity) < this.#scheduler.now - age + COPY_DELAY
+      return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.forgotAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
     })
     const before = this.#origin.loads.length
     this.#trace.add(victim.name)

@@ -6,11 +6,11 @@ import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, D, record, viewOf } from './view-fixture.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { RingPlace, SuccessionInit } from '../../../src/transfer/succession.js'
+import type { RingPosition, SuccessionInit } from '../../../src/transfer/succession.js'
 import type { View } from '../../../src/cluster/view.js'
 import type { ClusterAge } from '../../../src/rpc/messages/transfer.js'
 
-interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPlace[], peers: { standstill: number } }
+interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPosition[], peers: { standstill: number } }
 
 /** Of a member that nobody has named. */
 const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => record(id, { name: id, app: 'shop', ...rest })
@@ -19,7 +19,7 @@ const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => 
 function start (answer: (question: string) => boolean, isFlexible = true, age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'): Fixture {
   const clock = new FakeClock()
   const view = viewOf(A)
-  const taken: RingPlace[] = []
+  const taken: RingPosition[] = []
   /** Milliseconds until they answer. */
   const peers = { standstill: 0 }
   const peer = (id: string): object => ({
@@ -33,9 +33,9 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
     isFlexible,
     view,
     network: { peer } as unknown as SuccessionInit['network'],
-    take: async place => {
-      taken.push(place)
-      view.put(unnamed(A, { ...place, since: 9, incarnation: taken.length }))
+    take: async position => {
+      taken.push(position)
+      view.put(unnamed(A, { ...position, since: 9, incarnation: taken.length }))
     },
     clock,
     log: fakeLog()
@@ -47,12 +47,12 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
 const OWN = { name: A, weight: 1 }
 const NONE = { name: A, weight: 0 }
 
-describe('the place of a process that has just started', () => {
+describe('the position of a process that has just started', () => {
   it('is its own at once where the first member that it meets is new as well, does not know the question, or does not answer', async () => {
     const unknown = (): never => { throw new UnsupportedProtocolError('what?') }
     for (const answer of [() => false, unknown]) {
       const { succession, taken } = start(answer)
-      // else it would be announced with a place that it may not have
+      // else it would be announced with a position that it may not have
       expect(succession.mayBeAnnounced).to.equal(false)
       await succession.meet(B)
       expect(succession.mayBeAnnounced).to.equal(true)
@@ -95,7 +95,7 @@ describe('the place of a process that has just started', () => {
     expect(view.holder(B)).to.equal(A)
   })
 
-  it('is its own again where whoever offered the place keeps it, or has it once more', async () => {
+  it('is its own again where whoever offered the position keeps it, or has it once more', async () => {
     const { succession, taken, view, clock } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
@@ -159,18 +159,18 @@ describe('the place of a process that has just started', () => {
     view.put(unnamed(B, { since: 1 }))
     await succession.succeed(B, { name: B, weight: 1 })
     view.put(unnamed(B, { since: 1, weight: 0, incarnation: 1 }))
-    await succession.handOn(await succession.findHeir())
+    await succession.handOn(await succession.findReplacement())
     view.put(unnamed(C, { name: B, since: 0 }))
     for (const how of ['join', 'fail'] as const) succession.membersChanged(how)
     await clock.advance(60_000)
     expect([taken.length, await succession.succeed(C, { name: C, weight: 1 })]).to.deep.equal([2, false])
   })
 
-  it('is none for one that begins to stop while it tells the others of the place that it has taken', async () => {
+  it('is none for one that begins to stop while it tells the others of the position that it has taken', async () => {
     const { succession, taken, view, clock } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
-    await Promise.all([succession.succeed(B, { name: B, weight: 1 }), succession.findHeir()])
+    await Promise.all([succession.succeed(B, { name: B, weight: 1 }), succession.findReplacement()])
     await clock.advance(60_000)
     expect(taken).to.deep.equal([NONE, { name: B, weight: 1 }])
   })
@@ -179,13 +179,13 @@ describe('the place of a process that has just started', () => {
     const { succession, view, taken } = start(() => true)
     await succession.meet(B)
     for (const id of [B, C]) view.put(unnamed(id, { since: 1 }))
-    expect([succession.inherit(B, 2), succession.inherit(B, 1), succession.inherit(C, 1)]).to.deep.equal([false, true, false])
-    expect([succession.inheritsFrom(B), succession.inheritsFrom(C)]).to.deep.equal([true, false])
+    expect([succession.nominate(B, 2), succession.nominate(B, 1), succession.nominate(C, 1)]).to.deep.equal([false, true, false])
+    expect([succession.isPredecessor(B), succession.isPredecessor(C)]).to.deep.equal([true, false])
     expect(await succession.succeed(C, { name: C, weight: 1 })).to.equal(false)
     view.remove(B)
     succession.membersChanged('leave')
-    expect(succession.inheritsFrom(B)).to.equal(false)
-    expect([succession.inherit(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)]).to.deep.equal([true, true, { name: C, weight: 1 }])
+    expect(succession.isPredecessor(B)).to.equal(false)
+    expect([succession.nominate(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)]).to.deep.equal([true, true, { name: C, weight: 1 }])
   })
 
   it('is waited for though the member that is asked stands still for a while, as busy ones do in a deploy', async () => {
@@ -204,7 +204,7 @@ describe('the place of a process that has just started', () => {
     expect(succession.isEstablished).to.equal(true)
     view.put(unnamed(B, { weight: 0 }))
     peers.standstill = 900
-    const handed = succession.findHeir().then(heir => succession.handOn(heir))
+    const handed = succession.findReplacement().then(replacement => succession.handOn(replacement))
     await clock.advance(2 * peers.standstill)
     await handed
     expect(asked).to.deep.equal(['heir', 'succeed'])
@@ -220,9 +220,9 @@ describe('the place of a process that has just started', () => {
     expect(succession.isEstablished).to.equal(true)
     for (const id of [B, C]) view.put(unnamed(id, { weight: 0 }))
     view.put(unnamed(D))
-    const heir = await succession.findHeir()
-    expect(heir).to.equal(C)
-    await succession.handOn(heir)
+    const replacement = await succession.findReplacement()
+    expect(replacement).to.equal(C)
+    await succession.handOn(replacement)
     expect(asked).to.deep.equal(['heir', 'heir', 'succeed'])
   })
 })

@@ -1,6 +1,6 @@
 // Mutations of the safeguards for the folder on disk.
 
-import { TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
+import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
 import { SavedValues, isLeft } from '../../../../src/transfer/folder/saved-values.js'
 import { Judge, Removed } from '../../../../src/transfer/folder/runs.js'
 import { SealedWriter } from '../../../../src/transfer/folder/sealed-file.js'
@@ -36,7 +36,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a value is restored that was removed while the folder was read',
     scenario: folder.removalBeforeRestore,
-    apply: () => patch(TakeOverCheck, 'hasOutlived', () => () => true)
+    apply: () => patch(RemovalLog, 'isCurrent', () => () => true)
   },
   {
     name: 'a folder keeps values though another member does not share it',

@@ -4,8 +4,8 @@ import { Eviction } from '../../../../src/store/eviction.js'
 import { GroupStore } from '../../../../src/store/group-store.js'
 import { MovingLease } from '../../../../src/store/lease.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up.js'
-import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
-import { TakeOverCheck } from '../../../../src/transfer/take-over-check.js'
+import { RemovalCheck } from '../../../../src/transfer/removal-check.js'
+import { ReplicaLeases } from '../../../../src/transfer/replica-leases.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as transfers from '../scenarios/transfers.js'
 import type { Role } from '../../../../src/store/entry-table.js'
@@ -34,11 +34,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'neither the previous nor the new owner applies a removal to a moving value',
     scenario: transfers.removalBeforeTransfer,
-    apply: () => all(
-      removalsSpare('moving'),
-      patch(RemovalLog, 'isCurrent', () => () => true),
-      patch(TakeOverCheck, 'hasOutlived', () => () => true)
-    )
+    apply: () => all(removalsSpare('moving'), patch(RemovalCheck, 'of', () => () => undefined))
   },
   {
     name: 'a moving value is not removed, and is kept when its key returns',
@@ -51,9 +47,14 @@ export const mutations: readonly Mutation[] = [
     apply: () => removalsSpare('replica')
   },
   {
-    name: 'a replica is kept though its owner has missed a removal',
+    name: 'a value is accepted though its sender has missed a removal',
     scenario: transfers.replicaCrossesRemoval,
-    apply: () => patch(TakeOverCheck, 'isUpToDate', () => () => true)
+    apply: () => patch(RemovalCheck, 'of', () => () => undefined)
+  },
+  {
+    name: 'a value is used after its lease has ended, though no other member has confirmed it',
+    scenario: transfers.onlyOtherMemberIsCutOff,
+    apply: () => patch(ReplicaLeases, 'confirm', original => async function (this: ReplicaLeases) { return original.call(this, []) })
   },
   {
     name: 'a replacement catches up only on the time since its own start',

@@ -1,5 +1,6 @@
 // Scenarios in which a removal meets a value on its way to a new owner or to a replica.
 
+import { REPLICA_DELAY } from '../../../../src/util/constants.js'
 import { MOMENT, SETTLED } from '../scenario.js'
 import type { Process, Scenario, World } from '../scenario.js'
 
@@ -97,30 +98,44 @@ export const ownerDiesAfterRemoval: Scenario = {
   }
 }
 
-/**
- * 1. The owner begins a load; 2. the replica's member clears the group, and its request to the owner is held up;
- * 3. the load ends, and the owner sends the replica; 4. the owner dies.
- */
+/** 1. The holder pulls a replica, and the answer is held up; 2. the value is removed; 3. it arrives; 4. the owner dies. */
 export const replicaCrossesRemoval: Scenario = {
   guardsAgainst: 'stale read',
   options: { copies: 2 },
   async script (world) {
-    const [owner, replica] = await world.cluster(2)
+    const [owner, holder] = await world.cluster(2)
     const keys = owner.ownKeys
     // an earlier replica has set up the replication between the two
     await owner.get(keys.splice(0, 1))
     await world.wait(REPLICATED)
-    const endLoads = world.database.holdLoads()
-    const loading = owner.get(keys)
-    await world.wait(MOMENT)
-    const deliver = world.hold(replica, owner)
-    const removal = replica.clear()
-    endLoads()
-    await loading
-    await world.wait(REPLICATED / 2)
+    const deliverPull = world.hold(holder, owner)
+    await owner.get(keys)
+    await world.wait(REPLICA_DELAY + MOMENT / 2)
+    const deliverValues = world.hold(owner, holder)
+    deliverPull()
+    await world.wait(MOMENT / 2)
+    const deliverRemoval = world.hold(holder, owner)
+    const removal = holder.clear()
+    deliverValues()
+    await world.wait(MOMENT / 2)
     owner.crash()
-    deliver()
+    deliverRemoval()
     await removal
-    await replica.expectCurrent(keys)
+    await holder.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. A newcomer joins a member that was alone, and the two are cut off from each other at once; 2. the newcomer waits
+ * out the lease and removes a key; 3. the previous owner cannot reach it, and still has the value.
+ */
+export const onlyOtherMemberIsCutOff: Scenario = {
+  guardsAgainst: 'stale read',
+  timing: 'wan',
+  async script (world) {
+    const { previous, newcomer, keys } = await join(world)
+    world.cut(previous, newcomer)
+    await newcomer.remove(keys)
+    await previous.expectCurrent(keys)
   }
 }

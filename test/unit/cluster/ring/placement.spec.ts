@@ -17,9 +17,9 @@ function ringWith (peers: Iterable<RingPeer>): HashRing {
   return new HashRing(peers)
 }
 
-const pairs = (ring: HashRing): Array<[RingPeer, RingPeer]> => KEYS.map(key => placement(ring, key, 2).map(id => ring.get(id)) as [RingPeer, RingPeer])
+const pairs = (ring: HashRing): Array<[RingPeer, RingPeer]> => KEYS.map(key => placement(ring, hash32(key), 2).map(id => ring.get(id)) as [RingPeer, RingPeer])
 const successors = (ring: HashRing): Array<string | undefined> => KEYS.map(key => ring.owners(hash32(key), 2)[1])
-const seconds = (ring: HashRing): Array<string | undefined> => KEYS.map(key => placement(ring, key, 2)[1])
+const seconds = (ring: HashRing): Array<string | undefined> => KEYS.map(key => placement(ring, hash32(key), 2)[1])
 const THREE_MACHINES = ['x', 'x', 'x', 'x', 'y', 'y', 'y', 'y', 'z', 'z', 'z', 'z']
 
 describe('the second copy of a value', () => {
@@ -39,9 +39,9 @@ describe('the second copy of a value', () => {
 
   it('leaves the owner as it is, and is nobody on a ring of one', () => {
     const ring = ringOf(...THREE_MACHINES)
-    expect(KEYS.map(key => placement(ring, key, 2)[0])).to.deep.equal(KEYS.map(key => ring.owner(hash32(key))))
-    expect(KEYS.map(key => placement(ring, key, 1))).to.deep.equal(KEYS.map(key => [ring.owner(hash32(key))]))
-    expect([placement(ringOf('x'), 'k', 2), placement(ringOf(), 'k', 2)]).to.deep.equal([['m0'], []])
+    expect(KEYS.map(key => placement(ring, hash32(key), 2)[0])).to.deep.equal(KEYS.map(key => ring.owner(hash32(key))))
+    expect(KEYS.map(key => placement(ring, hash32(key), 1))).to.deep.equal(KEYS.map(key => [ring.owner(hash32(key))]))
+    expect([placement(ringOf('x'), hash32('k'), 2), placement(ringOf(), hash32('k'), 2)]).to.deep.equal([['m0'], []])
   })
 
   it('is as evenly spread as the keys', () => {
@@ -60,7 +60,7 @@ describe('the second copy of a value', () => {
     const ring = ringOf('x', 'x', '', 'y', 'y')
     for (const key of KEYS) {
       const [owner, successor] = ring.owners(hash32(key), 2)
-      if (owner === 'm2' || successor === 'm2') expect(placement(ring, key, 2)).to.deep.equal([owner, successor])
+      if (owner === 'm2' || successor === 'm2') expect(placement(ring, hash32(key), 2)).to.deep.equal([owner, successor])
     }
   })
 
@@ -68,6 +68,6 @@ describe('the second copy of a value', () => {
     const before = ringOf(...THREE_MACHINES)
     const now = ringOf(...THREE_MACHINES, 'x')
     const taken = KEYS.filter(key => now.owner(hash32(key)) === 'm12')
-    expect(taken.map(key => placement(now, key, 2, 1))).to.deep.equal(taken.map(key => placement(before, key, 2)))
+    expect(taken.map(key => placement(now, hash32(key), 2, 1))).to.deep.equal(taken.map(key => placement(before, hash32(key), 2)))
   })
 })

@@ -54,13 +54,8 @@ class Process {
       self,
       storage,
       keys: [],
-      groups: new Map([['g', {
-        format: 'text',
-        memory: {
-          left: () => [...this.values.keys()].map(key => ({ key })),
-          toSend: key => ({ key, bytes: Buffer.from(this.values.get(key) ?? ''), ttl: key === 'short' ? HOUR : Infinity, age: 0, tags: ['t'] })
-        }
-      }]]),
+      groups: new Map([['g', { format: 'text' }]]),
+      valuesOf: () => [...this.values].map(([key, value]) => ({ key, bytes: Buffer.from(value), ttl: key === 'short' ? HOUR : Infinity, age: 0, tags: ['t'] })).values(),
       others: () => [...alive].filter(id => id !== self),
       isDead: async id => id !== 'silent',
       hasLooked: () => true,

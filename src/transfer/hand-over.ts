@@ -1,0 +1,220 @@
+// Selects the values that go to new owners, hottest first, and reports the progress:
+//
+//   the ring has changed          the values whose keys other members own now
+//   a replacement is waiting      all values that this member owns, as replicas, before the replacement takes its keys
+//   this member stops             what is left, within the limits of the `handOver` option
+
+import { pause, within } from '../util/clock.js'
+import { HAND_OVER_DELAY, MAX_BATCH_KEYS } from '../util/constants.js'
+import { WARM_UP } from '../rpc/messages/transfer.js'
+import { BACKOFF } from './sender.js'
+import type { HandOverProgress } from '../api/types/groupcache.js'
+import type { Snapshot } from '../store/snapshot.js'
+import type { Group, TransferContext } from './context.js'
+import type { Sender } from './sender.js'
+
+export interface HandOverLimits {
+  /** Milliseconds. */
+  timeout: number
+  /** Counts whole entries, with their keys and bookkeeping. */
+  maxBytes: number
+}
+
+/** These retries give the receivers time to hear of a change. A stop waits no longer. */
+const SHORT_BACKOFF = BACKOFF.slice(0, 4)
+const SHORT_BACKOFF_MS = SHORT_BACKOFF.reduce((sum, ms) => sum + ms)
+/** The most rounds in which a replacement is sent the values that were stored during the round before. */
+const MAX_ROUNDS = 3
+/** How many local copies of each group a replacement fetches in advance. */
+const MAX_WARM_UP = MAX_BATCH_KEYS
+
+/** The counts of one hand-over. */
+class Progress {
+  readonly reason: HandOverProgress['reason']
+  offered = 0
+  taken = 0
+  bytes = 0
+  /** When the run began, or a batch was last taken. */
+  activeAt: number
+  /** Counts the rounds. A new one cancels the transfers of the previous one. */
+  round = 0
+  /** The bytes that a group may still send; absent = no limit. */
+  readonly room = new Map<Group, number>()
+
+  constructor (reason: HandOverProgress['reason'], now: number) {
+    this.reason = reason
+    this.activeAt = now
+  }
+}
+
+export class HandOver {
+  readonly #context: TransferContext
+  readonly #sender: Sender
+  readonly #onProgress: (progress: HandOverProgress) => void
+  #run: Progress | undefined
+  /** The member that has been sent this member's own values, and is to take its keys. */
+  #replacement: string | undefined
+  /** Ends the present round of a stop, so that the values are selected again. */
+  #replan = (): void => {}
+
+  constructor (context: TransferContext, sender: Sender, onProgress: (progress: HandOverProgress) => void) {
+    this.#context = context
+    this.#sender = sender
+    this.#onProgress = onProgress
+  }
+
+  stop (): void {
+    this.#run = this.#replacement = undefined
+    this.#replan()
+  }
+
+  /** Whether there is anything to hand over at a stop, and anybody to hand it to. */
+  get hasWork (): boolean {
+    const { view, groups } = this.#context
+    return view.size > 1 && [...groups.values()].some(({ memory }) => memory.stats().items > 0)
+  }
+
+  /** Whether values wait for their new owners. False in the long pauses after the first retries have failed. */
+  get isPending (): boolean {
+    const { clock, groups } = this.#context
+    return clock.now() <= (this.#run?.activeAt ?? -Infinity) + HAND_OVER_DELAY + SHORT_BACKOFF_MS &&
+      [...groups.values()].some(({ memory }) => memory.count('moving') > 0)
+  }
+
+  /** The replacement has lost the values that it was sent, or does not take this member's keys. */
+  forgetReplacement (id: string): void {
+    if (id === this.#replacement) for (const { memory } of this.#context.groups.values()) memory.clearSent()
+  }
+
+  ringChanged (): void {
+    // a stop continues: the values that one member has not taken yet go to the next owner
+    if (this.#run?.reason === 'stop') this.#replan()
+    else void this.#afterRingChange(this.#begin('ring change'))
+  }
+
+  async #afterRingChange (run: Progress): Promise<void> {
+    await pause(this.#context.clock, HAND_OVER_DELAY)
+    if (this.#run === run) await this.#round(run, Infinity, BACKOFF)
+    this.#end(run)
+  }
+
+  /**
+   * Sends a replacement all values that this member owns, while it goes on answering gets, and then the keys of its
+   * hottest local copies. Never rejects.
+   */
+  async toReplacement (id: string, limits: HandOverLimits): Promise<void> {
+    const run = this.#begin('stop')
+    this.#replacement = id
+    await this.#within(run, limits.timeout, async isOver => {
+      for (let round = 0, before = -1; round < MAX_ROUNDS && run.taken > before && !isOver(); round++) {
+        before = run.taken
+        await this.#round(run, limits.maxBytes, SHORT_BACKOFF, id)
+      }
+    })
+    const { groups, network, clock, log } = this.#context
+    for (const [group, { memory }] of groups) {
+      const keys = memory.snapshot(clock.now(), role => role === 'copy').keys(MAX_WARM_UP)
+      if (keys.length === 0) continue
+      network.peer(id).call(WARM_UP, { group, keys }).catch((err: unknown) => {
+        log('%s did not take the keys of local copies - %e', id, err)
+      })
+    }
+  }
+
+  /** Hands over what is left, because this member owns nothing any more. Never rejects. */
+  async finish ({ timeout, maxBytes }: HandOverLimits): Promise<void> {
+    const run = this.#run?.reason === 'stop' ? this.#run : this.#begin('stop')
+    // The others' caches may be full too, and values that this member hardly used would evict ones that they use. But
+    // a member that has just joined has room
+    const { groups, view } = this.#context
+    const hasNewcomer = [...groups.values()].some(({ memory }) => memory.count('moving') > 0)
+    for (const group of hasNewcomer ? [] : groups.values()) {
+      if (group.memory.isFull) run.room.set(group, group.memory.share * (1 - 1 / view.size))
+    }
+    // the groups hear of a change of the ring at the end of its tick
+    await Promise.resolve()
+    await this.#within(run, timeout, async isOver => {
+      for (let isDone = false; !isDone && !isOver();) {
+        const replanned = new Promise<boolean>(resolve => { this.#replan = () => { resolve(false) } })
+        isDone = await Promise.race([this.#round(run, maxBytes, SHORT_BACKOFF).then(() => true), replanned])
+      }
+    })
+    this.#end(run)
+  }
+
+  /** Runs `work` for at most `timeout` milliseconds, and then cancels its transfers. */
+  async #within (run: Progress, timeout: number, work: (isOver: () => boolean) => Promise<void>): Promise<void> {
+    let isLate = false
+    await within(this.#context.clock, timeout, work(() => isLate || this.#run !== run), () => { isLate = true })
+    run.round++
+  }
+
+  #begin (reason: HandOverProgress['reason']): Progress {
+    if (this.#run !== undefined) this.#end(this.#run)
+    return this.#run = new Progress(reason, this.#context.clock.now())
+  }
+
+  #end (run: Progress): void {
+    if (this.#run !== run) return
+    this.#run = undefined
+    if (run.offered > 0) this.#report(run, true)
+  }
+
+  #report ({ reason, offered, taken, bytes }: Progress, isDone: boolean): void {
+    this.#onProgress({ reason, offered, taken, bytes, isDone })
+  }
+
+  /** Sends the values that wait for new owners, or else all own values to `replacement`. */
+  async #round (run: Progress, maxBytes: number, backoff: readonly number[], replacement?: string): Promise<void> {
+    const round = ++run.round
+    const isCancelled = (): boolean => this.#run !== run || run.round !== round
+    const role = replacement === undefined ? 'owned' : 'replica'
+    let selected = 0
+    const sending = this.#select(run, maxBytes, replacement === undefined ? 'moving' : 'owned').flatMap(([group, all]) => {
+      const byReceiver = all.split((_hash, owner) => replacement ?? owner)
+      const receivers = new Set(byReceiver.keys())
+      if (replacement === undefined) group.transfer.receivers = receivers
+      return Array.from(byReceiver, async ([to, snapshot]) => {
+        if (!this.#context.view.has(to)) return
+        selected += snapshot.size
+        if (replacement === undefined) void group.transfer.keepInTouch(to)
+        const outcome = await this.#sender.send({
+          to,
+          group,
+          role,
+          snapshot,
+          backoff,
+          isCancelled,
+          onStored: (batch, refused) => {
+            const { count, bytes } = snapshot.markSent(batch, refused)
+            run.taken += count
+            run.bytes += bytes
+            run.room.set(group, (run.room.get(group) ?? Infinity) - bytes)
+            run.activeAt = this.#context.clock.now()
+            if (count > 0) this.#report(run, false)
+          }
+        })
+        if (outcome === 'done') receivers.delete(to)
+      })
+    })
+    // a value that is sent again counts once, and one that was removed meanwhile still counts as offered
+    run.offered = Math.max(run.offered, run.taken + selected)
+    await Promise.all(sending)
+  }
+
+  /** Takes a snapshot of each group. The groups share the bytes that are left equally, as far as they need them. */
+  #select (run: Progress, maxBytes: number, wanted: 'owned' | 'moving'): Array<[Group, Snapshot]> {
+    const { groups, clock } = this.#context
+    const take = ({ memory }: Group, maxCost: number): Snapshot => memory.count(wanted) === 0
+      ? memory.snapshotOf([])
+      : memory.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === wanted && !isSent, maxCost)
+    const all = Array.from(groups.values(), group => ({ group, whole: take(group, run.room.get(group) ?? Infinity) }))
+    let left = maxBytes - run.bytes
+    return all.sort((a, b) => a.whole.bytes - b.whole.bytes).map(({ group, whole }, i) => {
+      const share = left / (all.length - i)
+      const snapshot = whole.bytes <= share ? whole : take(group, share)
+      left -= snapshot.bytes
+      return [group, snapshot]
+    })
+  }
+}

@@ -1,0 +1,338 @@
+// Finds values that are wanted before they have moved, so that they need not be loaded: at the previous owners of their
+// keys, or as replicas if the owner cannot be reached. The other members are asked with an ordinary GET that never
+// loads, and removal-check.ts checks the answers.
+
+import { within } from '../util/clock.js'
+import { BUSY_FOR, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { addTo } from '../util/limits.js'
+import { hash32 } from '../cluster/ring/hash-ring.js'
+import { placement } from '../cluster/ring/placement.js'
+import { MovingLease } from '../store/lease.js'
+import { untilFenceOpen } from './context.js'
+import { MAX_IN_A_ROW } from './ring-history.js'
+import type { GetReceiver } from '../rpc/port.js'
+import type { Lease } from '../store/lease.js'
+import type { Content, Entry } from '../store/types.js'
+import type { ServedGet } from '../rpc/served-get.js'
+import type { Value } from '../rpc/wire/ask.js'
+import type { Group, TransferContext } from './context.js'
+import type { Transfers } from './transfers.js'
+
+/** The most members that are asked for one key. */
+const MAX_ASKED = 3
+/** How often one member is asked for a value that fails the check. */
+const MAX_ATTEMPTS = 3
+/**
+ * Milliseconds before the members that have not said what they hold are asked again. It grows by this much each time.
+ */
+const PROBE_BACKOFF = 100
+/** Milliseconds that loads wait for the members to say whether they hold values, once for each change of the ring. */
+const PROBE_PATIENCE = 200
+
+/** By the index of each key. `isHeld` = the value is in the store already. */
+export type Found = Array<(Content & { isHeld: boolean }) | undefined>
+
+type Mode = 'moved' | 'second'
+type Waits = GetReceiver['waits']
+
+/** A member that may still hold values that this member owns. */
+interface Source {
+  /** When this member gained their keys, at the earliest. */
+  readonly since: number
+  readonly expiresAt: number
+  /** The member has said that it holds some. */
+  isCertain: boolean
+}
+
+export class PreviousValues {
+  readonly #context: TransferContext
+  readonly #transfers: Transfers
+  readonly #group: Group
+  #sources = new Map<string, Source>()
+  #probes = 0
+  #probeAt = -Infinity
+  /** Set while loads wait for the answers to the first probes. */
+  #firstProbes: Promise<void> | undefined
+
+  constructor (transfers: Transfers, group: Group) {
+    this.#context = transfers.context
+    this.#transfers = transfers
+    this.#group = group
+  }
+
+  /** This member may have gained keys, whose values any of these members may hold. */
+  expect (members: readonly string[]): void {
+    const others = members.filter(id => id !== this.#context.view.self)
+    this.#sources = new Map(others.map(id => [id, this.#source(id, false)]))
+    this.#probes = 0
+    this.#probeAt = -Infinity
+  }
+
+  /** A member offers values that this member owns. */
+  expectFrom (id: string): void {
+    this.#sources.set(id, this.#source(id, true))
+  }
+
+  #source (id: string, isCertain: boolean): Source {
+    return { since: this.movedAt(id), expiresAt: this.#context.clock.now() + TAKE_OVER_WINDOW, isCertain }
+  }
+
+  /** When the values that a member holds for this one lost their previous owner, at the earliest. */
+  movedAt (id: string): number {
+    const now = this.#context.clock.now()
+    return Math.max(this.#sources.get(id)?.since ?? this.#group.transfer.history.changedAt(now), now - TAKE_OVER_WINDOW)
+  }
+
+  get hasSources (): boolean {
+    return this.#sources.size > 0
+  }
+
+  /** Asks the members that have not said what they hold. @returns whether all have said so */
+  probeAll (now: number): boolean {
+    const { view, network, clock } = this.#context
+    for (const [id, { expiresAt }] of this.#sources) {
+      if (now > expiresAt || !view.has(id) || network.peer(id).isLegacy) this.#sources.delete(id)
+    }
+    if (now >= this.#probeAt) {
+      this.#probeAt = now + ++this.#probes * PROBE_BACKOFF
+      const probes = [...this.#sources].flatMap(([id, { isCertain }]) => isCertain ? [] : [this.#probe(id)])
+      if (this.#probes === 1 && probes.length > 0) {
+        const first = this.#firstProbes = within(clock, PROBE_PATIENCE, Promise.all(probes), () => {}).then(() => {
+          if (this.#firstProbes === first) this.#firstProbes = undefined
+        })
+      }
+    }
+    return [...this.#sources.values()].every(({ isCertain }) => isCertain)
+  }
+
+  /** Compares removals with a member, and asks whether it holds values for this member. Never rejects. */
+  async #probe (id: string): Promise<void> {
+    const { name, transfer } = this.#group
+    const sources = this.#sources
+    try {
+      // a member gains no further values for this member until the ring changes again
+      const { holding } = await this.#transfers.receiver.pull(id, name, 0, transfer.history.current.mark)
+      const source = sources.get(id)
+      if (holding === 'none') sources.delete(id)
+      else if (holding === 'some' && source !== undefined) source.isCertain = true
+    } catch (err) {
+      this.#context.log('%s did not say which values it holds for this member - %e', id, err)
+    }
+  }
+
+  /** See {@link TransferHooks.fetch}. */
+  fetch (keys: readonly string[], now: number): Promise<Found> | undefined {
+    const { memory } = this.#group
+    if (this.hasSources) this.probeAll(now)
+    const isWorthIt =
+      this.#firstProbes !== undefined ||
+      keys.some(
+        key => memory.roleOf(key) === 'moving' || memory.hasReplica(key) || this.#sourcesOf(key, now).length > 0
+      )
+    return isWorthIt ? this.#fetch(keys) : undefined
+  }
+
+  async #fetch (keys: readonly string[]): Promise<Found> {
+    const { clock } = this.#context
+    const { memory, settings, transfer } = this.#group
+    await this.#firstProbes
+    // this member may be asking the others right now whether the replicas of a member that has gone are safe
+    await untilFenceOpen(this.#context)
+    const held = await this.#held(keys, true)
+    const now = clock.now()
+    const bySource = new Map<string, Set<string>>()
+    /** How many members may still send each value. */
+    const open = new Map<string, number>()
+    for (const [i, key] of keys.entries()) {
+      if (held[i] !== undefined || memory.describe(key, now, 'owned') !== undefined) continue
+      const sources = this.#sourcesOf(key, now)
+      if (sources.length > 0) open.set(key, sources.length)
+      for (const id of sources) addTo(bySource, id, key)
+    }
+    const values = new Map<string, Value>()
+    // Without a loader, giving up means answering "no value". And the holder of a replica first asks the others what
+    // was removed, which are all busy after the loss of a machine
+    const cannotLoad = settings.load === undefined && settings.loadMany === undefined
+    const mode = [...open.keys()].every(key => this.#ownerOf(key) === this.#context.view.self) ? 'moved' : 'second'
+    const timeout = cannotLoad || settings.copies === 2 ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
+    const { promise, resolve } = Promise.withResolvers<void>()
+    for (const [id, wanted] of bySource) {
+      const waits = cannotLoad ? undefined : settings.copies === 2 && this.#wasHeardLately(id) ? 'long' : 'briefly'
+      void this.#take(id, [...wanted], mode, waits, values).then(() => {
+        for (const key of wanted) {
+          const left = (open.get(key) ?? 0) - 1
+          if (left <= 0 || values.has(key)) open.delete(key)
+          else open.set(key, left)
+        }
+        if (open.size === 0) resolve()
+      })
+    }
+    if (open.size > 0) await within(clock, timeout, promise, () => {})
+    if (values.size < keys.length) await untilFenceOpen(this.#context)
+    return keys.map((key, i) => {
+      // a transfer may have brought the value meanwhile, or this member may have inherited its replica
+      const owned = memory.peek(key, clock.now(), 'owned')
+      if (owned !== undefined) return { ...owned, isHeld: true }
+      const found = held[i] ?? values.get(key)
+      if (found !== undefined) transfer.takenOver++
+      return found && { ...found, isHeld: found === held[i] }
+    })
+  }
+
+  /** The members to ask for a key, the most likely first. */
+  #sourcesOf (key: string, now: number): string[] {
+    const { view, network } = this.#context
+    const { settings: { copies }, transfer: { history } } = this.#group
+    const hash = hash32(key)
+    const owner = history.current.owner(hash)
+    const isOwner = owner === view.self
+    if (isOwner ? !this.hasSources : copies === 1 || owner === undefined) return []
+    const previous = history.previousOwners(hash, copies, now, id => view.has(id))
+    let ids: Array<string | undefined>
+    if (isOwner) {
+      // a member that has not answered may be frozen, so it is asked only for the keys that it has owned
+      const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...this.#sources.keys()]
+      ids = [...previous.filter(id => this.#sources.has(id)), ...holders.filter(id => this.#sources.get(id)?.isCertain)]
+    } else {
+      // The member that sent the get here may not know yet that the holder of the replica is the owner now. And just
+      // after a change of the ring, the replica may not have moved yet
+      const isInTouch = network.peer(owner as string).lease !== undefined || this.#wasHeardLately(owner as string)
+      ids = [
+        isInTouch ? owner : undefined,
+        placement(history.current, hash, 2)[1],
+        ...previous.filter(id => id !== owner)
+      ]
+    }
+    return [...new Set(ids)]
+      .filter((id): id is string => id !== undefined && id !== view.self && !network.peer(id).isLegacy)
+      .slice(0, MAX_ASKED)
+  }
+
+  #ownerOf (key: string): string | undefined {
+    return this.#group.transfer.history.current.owner(hash32(key))
+  }
+
+  #wasHeardLately (id: string): boolean {
+    const { network, clock } = this.#context
+    return clock.now() < (network.peer(id).lastContact ?? -Infinity) + BUSY_FOR
+  }
+
+  /**
+   * Adds the values that a member has and that pass the check to `values`. If the check fails, the member may only have
+   * been slow to confirm a removal, so it is asked again after a probe.
+   */
+  async #take (id: string, keys: string[], mode: Mode, waits: Waits, values: Map<string, Value>): Promise<void> {
+    const { view, coherence: { catchUp } } = this.#context
+    const { name, encoder } = this.#group
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const check = this.#transfers.receiver.checks.get(id)
+      if (check === undefined || !view.isOpen) return
+      catchUp.onTakeOver()
+      const request = check.begin()
+      const movedAt = this.movedAt(id)
+      // the next keys need not be asked for there if the member has sent everything by now
+      if (attempt === 0 && this.#sources.has(id)) void this.#probe(id)
+      const answers = await this.#get(id, keys, mode, waits)
+      const isCurrent = check.of(request, name, movedAt)
+      keys = keys.filter((key, i) => {
+        const value = answers[i]
+        if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
+        if (isCurrent?.({ key, tags: value.tags }) === false) return true
+        values.set(key, value)
+        return false
+      })
+      if (keys.length === 0) return
+      await this.#probe(id)
+    }
+  }
+
+  /** Never rejects: a key that fails has no value. */
+  #get (id: string, keys: readonly string[], mode: Mode, waits: Waits): Promise<Array<Value | undefined>> {
+    return new Promise(resolve => {
+      const values = new Array<Value | undefined>(keys.length)
+      let open = keys.length
+      this.#context.network.peer(id).get(this.#group.name, keys, mode, {
+        waits,
+        answered: (index, value) => {
+          values[index] = value && { ...value, bytes: new Uint8Array(value.bytes) }
+          open--
+        },
+        failed: () => { open-- },
+        flush: () => { if (open === 0) resolve(values) }
+      })
+    })
+  }
+
+  /** Fetches local copies from their owners, for a replacement that will soon be asked for them. Never rejects. */
+  async warmUp (keys: readonly string[]): Promise<void> {
+    const { clock, network, coherence: { log, fence } } = this.#context
+    const { name, memory, encoder, transfer: { history } } = this.#group
+    const byOwner = new Map<string, Set<string>>()
+    for (const key of keys) if (memory.roleOf(key) === undefined) addTo(byOwner, this.#ownerOf(key) ?? '', key)
+    await Promise.all(Array.from(byOwner, async ([id, [...wanted]]) => {
+      const check = this.#transfers.receiver.checks.get(id)
+      if (check === undefined || network.peer(id).isLegacy) return
+      // as for any local copy, the owner notifies this member of the removals that it hears of later
+      const request = { tickets: [], position: log.position }
+      const [ring, lapses] = [history.current, fence.lapses]
+      const values = await this.#get(id, wanted, 'second', 'briefly')
+      if (lapses !== fence.lapses || !history.current.keepsKeys(id, ring)) return
+      const now = clock.now()
+      const isCurrent = check.of(request, name, now)
+      for (const [i, key] of wanted.entries()) {
+        const value = values[i]
+        if (value?.mayKeep !== true || memory.roleOf(key) !== undefined) continue
+        if (isCurrent?.({ key, tags: value.tags }) !== false && encoder.isReadable(value.format, value.bytes)) {
+          memory.put(key, value, now, 'copy', value.lease)
+        }
+      }
+    }))
+  }
+
+  /** Answers a GET of a new owner, or of a member that loads in place of the owner. */
+  async serve (request: ServedGet, now: number): Promise<void> {
+    const { memory, format } = this.#group
+    const { keys, peer, ask } = request
+    const missing = [...keys.keys()].filter(index => {
+      const key = keys[index] as string
+      const lease = memory.describe(key, now, 'forOwner')?.lease
+      // 1. the key goes to B; 2. B removes it, and cannot notify this member; 3. C owns it, and asks here
+      const isForOwner =
+        ask !== 'second' && !(lease instanceof MovingLease && lease.peer !== peer && lease.isBroken(now))
+      return memory.serve(key, now, request, index, format, isForOwner ? 'forOwner' : 'fresh') === undefined
+    })
+    if (missing.length === 0) return
+    const held = await this.#held(missing.map(index => keys[index] as string), false)
+    for (const [i, index] of missing.entries()) {
+      // this member may have declared the owner dead meanwhile, and then owns the value itself
+      const entry = held[i] ?? memory.peek(keys[index] as string, this.#context.clock.now(), 'owned')
+      request.answer(index, entry && { ...entry, format, mayKeep: false, isPopular: false })
+    }
+  }
+
+  /**
+   * Returns this member's replicas and moving values, as far as no removal can have missed them: their leases are still
+   * running, or the other members have just been asked.
+   *
+   * @param isOfOwner - a value counts only if it is held for the key's present owner, or this member is that owner
+   */
+  async #held (keys: readonly string[], isOfOwner: boolean): Promise<Array<Entry | undefined>> {
+    const { clock, view } = this.#context
+    const look = (key: string, until: (lease: Lease) => number): Entry | undefined => {
+      const now = clock.now()
+      const entry = this.#group.memory.peek(key, now, 'replica')
+      if (entry?.lease === undefined || now >= until(entry.lease)) return undefined
+      return !isOfOwner || [view.self, entry.lease.peer].includes(this.#ownerOf(key) as string) ? entry : undefined
+    }
+    const lately = (lease: Lease): number => lease.knownUntil + MISSED_MARGIN
+    const leased = keys.map(key => look(key, lease => lease.notifiedUntil))
+    const owners = keys.flatMap((key, i) => leased[i] === undefined ? look(key, lately)?.lease?.peer ?? [] : [])
+    if (owners.length === 0) return leased
+    const askedAt = clock.now()
+    const isConfirmed = await this.#transfers.leases.confirm(owners)
+    // an owner may have been declared dead meanwhile, and its values are about to get their new roles
+    await untilFenceOpen(this.#context)
+    const waited = clock.now() - askedAt
+    return keys.map(key => look(key, lease => isConfirmed ? lately(lease) + waited : lease.notifiedUntil))
+  }
+}

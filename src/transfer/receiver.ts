@@ -1,0 +1,99 @@
+// Takes in the values that another member offers (sender.ts). The receiver pulls each batch, rather than being sent it,
+// because an answer to its own request proves three things: the sender has caught up with it; the values were read
+// after the request, so removal-check.ts knows which removals are in doubt; and there is contact, which gives a lease.
+
+import { pause } from '../util/clock.js'
+import { TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { GroupNotFoundError } from '../api/errors.js'
+import { PULL } from '../rpc/messages/transfer.js'
+import { untilFenceOpen } from './context.js'
+import { RemovalCheck } from './removal-check.js'
+import type { Offer, Pulled, Receipt } from '../rpc/messages/transfer.js'
+import type { Ticket } from '../rpc/wire/removal.js'
+import type { Lease } from '../store/lease.js'
+import type { TransferContext } from './context.js'
+import type { Request } from './removal-check.js'
+import type { ReplicaLeases } from './replica-leases.js'
+
+const DEFERRED: Receipt = { outcome: 'deferred', refused: [], epoch: 0 }
+const DECLINED: Receipt = { ...DEFERRED, outcome: 'declined' }
+
+export class Receiver {
+  readonly #context: TransferContext
+  readonly #leases: ReplicaLeases
+  /** One for each other member, from the moment when it joined. */
+  readonly checks = new Map<string, RemovalCheck>()
+
+  constructor (context: TransferContext, leases: ReplicaLeases) {
+    this.#context = context
+    this.#leases = leases
+  }
+
+  /** A member that comes back under its id may be another process, which has confirmed nothing. */
+  onJoin (id: string): void {
+    this.checks.set(id, new RemovalCheck(this.#context.coherence.log, this.#context.clock))
+  }
+
+  /**
+   * Compares removals with a member, and pulls the batch of an offer unless `id` is 0. Rejects if it does not answer.
+   */
+  async pull (from: string, group: string, id = 0, mark = 0): Promise<Pulled & { request: Request, heard: Ticket[] }> {
+    const check = this.checks.get(from)
+    if (check === undefined) throw new Error(`${from} is no member`)
+    const request = check.begin()
+    const pulled = await this.#context.network.peer(from).call(PULL, { id, group, mark, tickets: request.tickets })
+    return { ...pulled, request, heard: [...check.confirm(request, pulled.unheard), ...pulled.inProgress] }
+  }
+
+  /** Answers an OFFER. @throws GroupNotFoundError */
+  async receive (from: string, { id, group: name, role }: Offer): Promise<Receipt> {
+    const { view, groups, clock, isPredecessor, coherence: { fence, catchUp } } = this.#context
+    const check = this.checks.get(from)
+    if (check === undefined) return DEFERRED
+    const group = id === 0 ? undefined : groups.get(name)
+    if (id !== 0 && group === undefined) throw new GroupNotFoundError(name)
+    const isReplica = role === 'replica'
+    if (!isReplica) group?.transfer.previous.expectFrom(from)
+    else if (group?.settings.copies === 1 && !isPredecessor(from)) return DECLINED
+    await untilFenceOpen(this.#context)
+    // 1. a key is set; 2. this member joins, and takes the new value; 3. another member reports that set as a missed
+    // removal, and the value is lost
+    if (!isReplica || isPredecessor(from)) await catchUp.complete()
+    const { lapses } = fence
+    const movedAt = isReplica ? undefined : group?.transfer.previous.movedAt(from)
+    const owners = view.ringOf(name)
+    const ring = owners.current
+    const { request, heard, inProgress, format, records, lease: contact } = await this.pull(from, name, id)
+    await this.#notified(inProgress)
+    const held = isReplica ? await this.#leases.renew(from, contact as Lease) : undefined
+    const now = clock.now()
+    const epoch = held?.epoch ?? 0
+    // 1. the values are read; 2. their keys go to another member, which removes them without notifying this one; 3. the
+    // keys come back
+    const isUnchanged = ring === owners.current && lapses === fence.lapses && fence.isOpen(now)
+    if (group === undefined || !isUnchanged || check !== this.checks.get(from) || (isReplica && held === undefined)) {
+      return { ...DEFERRED, epoch }
+    }
+    if (!group.encoder.acceptFormat(format)) return { ...DECLINED, epoch }
+    catchUp.onTakeOver()
+    const isCurrent = check.of(request, name, movedAt ?? now, heard)
+    const owner = isReplica ? from : view.self
+    const { refused, stored } = group.memory.append(records, now, held?.lease, (hash, record) =>
+      ring.owner(hash) === owner &&
+      isCurrent?.(record) !== false &&
+      (format !== '' || group.encoder.isReadable(format, record.value)))
+    if (!isReplica) group.transfer.takenOver += stored
+    return { outcome: 'stored', refused, epoch }
+  }
+
+  /**
+   * Waits for the notifications that a batch has overtaken. Otherwise: 1. a key is set; 2. its new value arrives here;
+   * 3. the removal of the old value arrives, and takes the new one with it.
+   */
+  async #notified (tickets: readonly Ticket[]): Promise<void> {
+    const { clock, coherence: { log } } = this.#context
+    for (let ms = 1; ms < TAKE_OVER_TIMEOUT / 2 && !tickets.every(ticket => log.has(ticket)); ms *= 2) {
+      await pause(clock, ms)
+    }
+  }
+}

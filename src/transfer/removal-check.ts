@@ -1,0 +1,82 @@
+// The one check on a value that comes from another member's memory: the sender must have heard of each of its removals
+// that this member knows of. A member applies a removal when it hears of it, so what it holds afterwards is newer.
+// Removals that this member hears of later reach the value like any other.
+//
+//   1. A sends a value; 2. the key is removed, and B is notified; 3. the value arrives at B.
+//   1. B acknowledges a removal; 2. it owns the key now; 3. A, which has not been notified yet, sends the value.
+//
+// Each PULL names the removals that the sender has not confirmed yet, and the answer says which of them it lacks. Those
+// are in doubt, and so are all that this member has heard of since it asked. Usually none is, and no value needs a
+// look.
+
+import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/constants.js'
+import type { RemovalLog } from '../invalidation/removal-log.js'
+import type { Ticket } from '../rpc/wire/removal.js'
+import type { Clock } from '../util/clock.js'
+
+/**
+ * How far back removals are compared. Older ones need no check: a value waits no longer than TAKE_OVER_WINDOW for its
+ * new owner, and a member that is notified of a removal notifies the key's owner within MISSED_MARGIN, or ends their
+ * streams. The owner then catches up before it answers again.
+ */
+const COMPARED_FOR = TAKE_OVER_WINDOW + MISSED_MARGIN
+
+export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }) => boolean
+
+/** What was unconfirmed at the moment when values were requested. */
+export interface Request { readonly tickets: readonly Ticket[], readonly position: number }
+
+/** Checks the values of one sender. */
+export class RemovalCheck {
+  readonly #log: RemovalLog
+  readonly #clock: Clock
+  /** The sender has caught up with this member on the removals before it joined, and they are not compared. */
+  readonly #joinedAt: number
+  /** When each unconfirmed removal was copied from the log, the oldest first. */
+  readonly #unconfirmed = new Map<Ticket, number>()
+  #position = 0
+
+  constructor (log: RemovalLog, clock: Clock) {
+    this.#log = log
+    this.#clock = clock
+    this.#joinedAt = clock.now()
+  }
+
+  /** Call this right before values are requested. */
+  begin (): Request {
+    const now = this.#clock.now()
+    for (const [ticket, at] of this.#unconfirmed) if (at < now - COMPARED_FOR) this.#unconfirmed.delete(ticket)
+    for (const ticket of this.#ticketsSince(this.#position)) this.#unconfirmed.set(ticket, now)
+    this.#position = this.#log.position
+    return { tickets: [...this.#unconfirmed.keys()], position: this.#position }
+  }
+
+  /** Records the sender's answer. @returns the removals of the request that it has heard of */
+  confirm ({ tickets }: Request, unheard: readonly Ticket[]): Ticket[] {
+    const lacking = new Set(unheard)
+    const heard = tickets.filter(ticket => !lacking.has(ticket))
+    for (const ticket of heard) this.#unconfirmed.delete(ticket)
+    return heard
+  }
+
+  /**
+   * Returns the check for the values of an answer. It is valid only in this tick.
+   *
+   * @param movedAt - when the sender stopped owning the values, at the earliest
+   * @param heard - further removals that the sender had heard of when it read the values
+   * @returns undefined = all values are current
+   */
+  of (request: Request, group: string, movedAt: number, heard: readonly Ticket[] = []): IsCurrent | undefined {
+    const since = Math.max(movedAt, this.#joinedAt) - MISSED_MARGIN
+    const doubts = new Set([...request.tickets, ...this.#ticketsSince(request.position)])
+    for (const ticket of heard) doubts.delete(ticket)
+    // 1. this member hears of a removal; 2. it drops everything, and its log with it; 3. the value arrives
+    if (doubts.size === 0 && this.#log.isCompleteSince(since)) return undefined
+    const confirmed = { has: (ticket: Ticket) => !doubts.has(ticket) }
+    return ({ key, tags }) => this.#log.isCurrent(group, key, tags, since, confirmed)
+  }
+
+  #ticketsSince (position: number): Ticket[] {
+    return this.#log.ticketsSince(Math.max(this.#clock.now() - COMPARED_FOR, this.#joinedAt - MISSED_MARGIN), position)
+  }
+}

@@ -1,0 +1,193 @@
+// Keeps a replica of each value of a group with `copies: 2` at the member that cluster/ring/placement.ts names, the
+// holder. It selects the values that are new, those whose holder has changed with the ring, and all values of a holder
+// that has lost its replicas.
+
+import { every, pause, untilNextRound, within } from '../util/clock.js'
+import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
+import { addTo } from '../util/limits.js'
+import { placement } from '../cluster/ring/placement.js'
+import { hash32 } from '../cluster/ring/hash-ring.js'
+import { BACKOFF } from './sender.js'
+import type { HashRing } from '../cluster/ring/hash-ring.js'
+import type { Snapshot } from '../store/snapshot.js'
+import type { Timer } from '../util/clock.js'
+import type { Group, TransferContext } from './context.js'
+import type { Sender } from './sender.js'
+
+/** Values whose holders are looked up without a break. */
+const SLICE = 4_096
+/** If more keys than this wait for a holder, it is sent all its replicas again instead. */
+const MAX_BACKLOG = 8_192
+/** After these retries, the values that a holder has not taken wait for the next heartbeat. */
+const SWEEP_BACKOFF = BACKOFF.slice(0, 4)
+
+type KeysByGroup = Map<Group, Set<string>>
+
+interface Holder {
+  /** It did not answer the last offer, and is offered no values until it answers a heartbeat. */
+  isSilent: boolean
+  needsAll: boolean
+  /** The values that it has not taken. */
+  backlog: KeysByGroup
+}
+
+export class Replication {
+  readonly #context: TransferContext
+  readonly #sender: Sender
+  readonly #holders = new Map<string, Holder>()
+  #new: KeysByGroup = new Map()
+  #timer: Timer | undefined
+  #stopHeartbeat: (() => void) | undefined
+  /** The values that were set in this tick, by holder, and the promise that they have arrived. */
+  readonly #awaited = new Map<Holder, { keys: KeysByGroup, sent: Promise<void> }>()
+  readonly #sweeps = new Set<{ readonly group: Group }>()
+
+  constructor (context: TransferContext, sender: Sender) {
+    this.#context = context
+    this.#sender = sender
+  }
+
+  stop (): void {
+    this.#context.clock.clearTimeout(this.#timer)
+    this.#stopHeartbeat?.()
+    this.#timer = this.#stopHeartbeat = undefined
+    this.#holders.clear()
+    this.#new.clear()
+  }
+
+  /** Schedules the replica of a new value. */
+  stored (group: Group, key: string): void {
+    if (!this.#isReplicated(group)) return
+    addTo(this.#new, group, key)
+    this.#timer ??= this.#context.clock.setTimeout(() => {
+      const keys = this.#new
+      this.#new = new Map()
+      this.#timer = undefined
+      void this.#sendKeys(keys)
+    }, REPLICA_DELAY)
+  }
+
+  /**
+   * Sends the replica of a value that was set in this tick.
+   * @returns resolves when the holder has answered, or is found silent; undefined = there is nobody to wait for
+   */
+  replicated (group: Group, key: string): Promise<void> | undefined {
+    const id = this.#isReplicated(group) ? this.#holderOn(group.transfer.history.current, hash32(key)) : undefined
+    const holder = id === undefined ? undefined : this.#holder(id)
+    if (holder === undefined || holder.isSilent) return undefined
+    this.#new.get(group)?.delete(key)
+    let awaited = this.#awaited.get(holder)
+    if (awaited === undefined) {
+      const keys: KeysByGroup = new Map()
+      const sending = Promise.resolve().then(() => {
+        this.#awaited.delete(holder)
+        return this.#sendKeys(keys)
+      })
+      awaited = { keys, sent: within(this.#context.clock, REPLICA_PATIENCE, sending, () => { holder.isSilent = true }) }
+      this.#awaited.set(holder, awaited)
+    }
+    addTo(awaited.keys, group, key)
+    return awaited.sent
+  }
+
+  /** A member no longer has the replicas that it was sent. */
+  onReplicasLost (id: string): void {
+    const holder = this.#holders.get(id)
+    if (holder !== undefined) holder.needsAll = true
+  }
+
+  /**
+   * Sends the replicas whose holder has changed. Values that this member has only now come to own are reported to
+   * {@link stored}.
+   *
+   * @param before - the group's previous ring; undefined = send all replicas
+   */
+  ringChanged (group: Group, before?: HashRing): void {
+    // the change ends the sweeps in progress, and nobody knows what they have left out
+    const isAll = before === undefined || [...this.#sweeps].some(sweep => sweep.group === group)
+    void this.#sweep(group, (hash, holder) => {
+      if (isAll) return true
+      const [owner, previous] = placement(before, hash, 2)
+      return owner === this.#context.view.self && previous !== holder
+    })
+  }
+
+  async #sweep (group: Group, isDue: (hash: number, holder: string) => boolean): Promise<void> {
+    if (!this.#isReplicated(group)) return
+    const { clock, view } = this.#context
+    const ring = group.transfer.history.current
+    const sweep = { group }
+    this.#sweeps.add(sweep)
+    // the store assigns the new roles first, and the holders hear of the change
+    await pause(clock, HAND_OVER_DELAY)
+    const snapshot = group.memory.snapshot(clock.now(), role => role === 'owned')
+    while (!snapshot.isDone && view.isOpen && group.transfer.history.current === ring) {
+      await this.#send(group, SWEEP_BACKOFF, snapshot.split(hash => {
+        const holder = this.#holderOn(ring, hash)
+        return holder !== undefined && this.#holders.get(holder)?.needsAll !== true && isDue(hash, holder)
+          ? holder
+          : undefined
+      }, SLICE))
+      await untilNextRound(clock)
+    }
+    this.#sweeps.delete(sweep)
+  }
+
+  async #sendKeys (keys: KeysByGroup): Promise<void> {
+    await Promise.all(Array.from(keys, ([group, keys]) => {
+      const ring = group.transfer.history.current
+      return this.#send(group, [], group.memory.snapshotOf(keys).split(hash => this.#holderOn(ring, hash)))
+    }))
+  }
+
+  async #send (group: Group, backoff: readonly number[], byHolder: ReadonlyMap<string, Snapshot>): Promise<void> {
+    const isCancelled = (): boolean => !this.#context.view.isOpen
+    if (isCancelled()) return
+    await Promise.all(Array.from(byHolder, async ([to, snapshot]) => {
+      const holder = this.#holder(to)
+      if (!holder.isSilent) {
+        const outcome = await this.#sender.send({ to, group, role: 'replica', snapshot, backoff, isCancelled })
+        holder.isSilent = outcome === 'failed'
+        if (outcome === 'done') return
+      }
+      for (const key of snapshot.keys(MAX_BACKLOG + 1)) addTo(holder.backlog, group, key)
+      holder.needsAll ||= (holder.backlog.get(group)?.size ?? 0) > MAX_BACKLOG
+      if (holder.needsAll) holder.backlog.clear()
+    }))
+  }
+
+  /** Makes each holder an empty offer, which renews its lease and shows whether it still has its replicas. */
+  readonly #heartbeat = (): void => {
+    for (const [id, holder] of this.#holders) {
+      if (this.#context.view.has(id)) void this.#check(id, holder)
+      else this.#holders.delete(id)
+    }
+  }
+
+  async #check (id: string, holder: Holder): Promise<void> {
+    holder.isSilent = await this.#sender.offer(id, { id: 0, group: '', role: 'replica' }) === undefined
+    if (holder.isSilent) return
+    const { backlog, needsAll } = holder
+    holder.backlog = new Map()
+    holder.needsAll = false
+    if (!needsAll) await this.#sendKeys(backlog)
+    else for (const group of this.#context.groups.values()) void this.#sweep(group, (_hash, holder) => holder === id)
+  }
+
+  #isReplicated ({ settings, transfer }: Group): boolean {
+    return settings.copies === 2 && this.#context.view.isOpen && transfer.history.current.size > 1
+  }
+
+  /** The member that should have the replica of a value, if this member owns it. */
+  #holderOn (ring: HashRing, hash: number): string | undefined {
+    const [owner, holder] = placement(ring, hash, 2)
+    return owner === this.#context.view.self ? holder : undefined
+  }
+
+  #holder (id: string): Holder {
+    let holder = this.#holders.get(id)
+    if (holder === undefined) this.#holders.set(id, holder = { isSilent: false, needsAll: false, backlog: new Map() })
+    this.#stopHeartbeat ??= every(this.#context.clock, REPLICA_HEARTBEAT, this.#heartbeat)
+    return holder
+  }
+}

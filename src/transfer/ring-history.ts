@@ -1,0 +1,77 @@
+// Remembers the recent rings of a group: after a change, values are still at their previous owners for a while.
+
+import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { HashRing, hash32 } from '../cluster/ring/hash-ring.js'
+import { placement } from '../cluster/ring/placement.js'
+
+/** The most previous owners that are asked for one key; further back there is hardly ever anything. */
+const MAX_PREVIOUS_OWNERS = 2
+/** Up to this many members that joined in a row can each find the member after them in the order of a key. */
+export const MAX_IN_A_ROW = 8
+
+export class RingHistory {
+  current = new HashRing()
+  readonly #self: string
+  /** The latest first. */
+  #past: Array<{ readonly ring: HashRing, readonly until: number }> = []
+  #joinedAt = -Infinity
+
+  constructor (self: string) {
+    this.#self = self
+  }
+
+  /**
+   * Records a change of the ring.
+   * @param hasJoined - this member may not have seen the rings on which others owned its keys
+   */
+  record (ring: HashRing, now: number, hasJoined: boolean): void {
+    if (hasJoined) this.#joinedAt = now
+    this.#past = [{ ring: this.current, until: now }, ...this.#past]
+      .filter(({ until }, i) => i < MAX_PAST_RINGS && now - until <= TAKE_OVER_WINDOW)
+    this.current = ring
+  }
+
+  /** When the ring last changed; `now` if that was too long ago for any value to be on its way. */
+  changedAt (now: number): number {
+    const at = this.#past[0]?.until ?? now
+    return now - at <= TAKE_OVER_WINDOW ? at : now
+  }
+
+  /** The members on the present ring and on the recent ones. */
+  get members (): string[] {
+    return this.#rings.flatMap(ring => ring.peers.map(({ id }) => id))
+  }
+
+  get #rings (): HashRing[] {
+    return [this.current, ...this.#past.map(({ ring }) => ring)]
+  }
+
+  /**
+   * Whether this member owned any of these keys until less than {@link LEASE} ago: members that it answered may have
+   * copies under a lease of its own.
+   */
+  ownedLately (keys: readonly string[], now: number): boolean {
+    const lately = this.#past.filter(({ until }) => now - until < LEASE)
+    // there may have been more
+    if (lately.length === MAX_PAST_RINGS) return true
+    return lately.some(({ ring }) => keys.some(key => ring.owners(hash32(key), 1)[0] === this.#self))
+  }
+
+  /**
+   * The previous owners of a key, the latest first, each followed by the holder of its replica: it may have died.
+   *
+   * This member has not seen the rings from before it joined. But the member that comes after it in the order of a key
+   * owned the key until then. That member may be leaving by now, and appear only on an earlier ring.
+   */
+  previousOwners (hash: number, copies: 1 | 2, now: number, isMember: (id: string) => boolean): string[] {
+    const placements = this.#past.flatMap(({ ring, until }) =>
+      now - until <= TAKE_OVER_WINDOW ? [placement(ring, hash, copies)] : [])
+    for (const ring of now - this.#joinedAt <= TAKE_OVER_WINDOW ? this.#rings : []) {
+      const position = ring.owners(hash, MAX_IN_A_ROW).indexOf(this.#self)
+      if (position !== -1) placements.push(placement(ring, hash, copies, position + 1))
+    }
+    const found = new Set(placements.flat().filter(isMember))
+    found.delete(this.#self)
+    return [...found].slice(0, copies * MAX_PREVIOUS_OWNERS)
+  }
+}

@@ -1,0 +1,113 @@
+// Moves values between members. There is one transfer: a snapshot in the store's packed form, hottest first, which the
+// receiver checks against its removals. Its users differ only in the values that they select:
+//
+//   hand-over.ts, replication.ts ──► sender.ts ──► receiver.ts ──► removal-check.ts
+//   a get that cannot wait ──► previous-values.ts ──────────────────────┘
+//
+// docs/hand-over.md explains why nothing old comes back. This file connects the parts to their node.
+
+import { pause } from '../util/clock.js'
+import { HANDED_OVER_TTL, LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { LEGACY_TRANSFERS, OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
+import { HandOver } from './hand-over.js'
+import { Receiver } from './receiver.js'
+import { ReplicaLeases } from './replica-leases.js'
+import { Replication } from './replication.js'
+import { Sender } from './sender.js'
+import type { HandOverProgress } from '../api/types/groupcache.js'
+import type { Answerers } from '../rpc/answerers.js'
+import type { Timer } from '../util/clock.js'
+import type { Group, TransferContext } from './context.js'
+
+/** Milliseconds between two checks whether the members have said which values they hold for this node. */
+const SETTLE_POLL = 10
+
+export class Transfers {
+  readonly context: TransferContext
+  readonly leases: ReplicaLeases
+  readonly receiver: Receiver
+  readonly replication: Replication
+  readonly handOver: HandOver
+  readonly #sender: Sender
+  #changedAt = -Infinity
+  #timers: Timer[] = []
+
+  constructor (context: TransferContext, onProgress: (progress: HandOverProgress) => void) {
+    this.context = context
+    this.leases = new ReplicaLeases(context)
+    this.receiver = new Receiver(context, this.leases)
+    this.#sender = new Sender(context, id => {
+      this.replication.onReplicasLost(id)
+      this.handOver.forgetReplacement(id)
+    })
+    this.replication = new Replication(context, this.#sender)
+    this.handOver = new HandOver(context, this.#sender, onProgress)
+  }
+
+  handleRequests (answerers: Answerers): void {
+    answerers
+      .on(OFFER, (peer, offer) => this.receiver.receive(peer, offer))
+      .on(PULL, (peer, pull) => this.#sender.serve(peer, pull))
+      .on(WARM_UP, (peer, { group, keys }) => {
+        if (this.context.isPredecessor(peer)) void this.context.groups.get(group)?.transfer.previous.warmUp(keys)
+      })
+    for (const message of LEGACY_TRANSFERS) answerers.on(message, () => {})
+  }
+
+  stop (): void {
+    for (const timer of this.#timers) this.context.clock.clearTimeout(timer)
+    for (const id of [...this.receiver.checks.keys()]) this.onGone(id)
+    this.replication.stop()
+    this.handOver.stop()
+  }
+
+  onJoin (id: string): void {
+    const { network, groups } = this.context
+    this.receiver.onJoin(id)
+    // this node may serve values whose keys go to the new member only while it is in contact with that member
+    void network.peer(id).touch().then(() => { for (const { memory } of groups.values()) memory.inTouch() })
+  }
+
+  /** A member has left or died, and the ring has changed if it owned keys. */
+  onGone (id: string): void {
+    this.receiver.checks.delete(id)
+    this.#sender.epochs.delete(id)
+    this.leases.end(id)
+  }
+
+  /**
+   * Call when the ring of any group may have changed.
+   * @param hasReturned - this node may have been declared dead, and others may have owned its keys meanwhile
+   */
+  ringChanged (hasReturned = false): void {
+    const { view, groups, clock } = this.context
+    const hasChanged = Array.from(groups.values(), ({ transfer }) => transfer.update(hasReturned)).includes(true)
+    if (!view.isOpen) return
+    this.#changedAt = clock.now()
+    this.leases.ringChanged(() => { this.handOver.ringChanged() })
+    if (!hasChanged) return
+    this.handOver.ringChanged()
+    for (const timer of this.#timers) clock.clearTimeout(timer)
+    this.#timers = [
+      clock.setTimeout(() => { for (const { memory } of groups.values()) memory.dropDelivered() }, HANDED_OVER_TTL),
+      clock.setTimeout(() => { for (const { transfer } of groups.values()) transfer.settle() }, TAKE_OVER_WINDOW)
+    ]
+  }
+
+  /** See {@link RingHistory.ownedLately}. A group that was closed has no history, and may have owned any key. */
+  ownedLately (keys: readonly string[], group: string): boolean {
+    const { groups, clock } = this.context
+    const now = clock.now()
+    if (now - this.#changedAt >= LEASE) return false
+    return !groups.has(group) || (groups.get(group) as Group).transfer.history.ownedLately(keys, now)
+  }
+
+  /** Resolves when the members have said which values they hold for this node, or after SETTLE_PATIENCE. */
+  async settled (): Promise<void> {
+    const { view, groups, clock } = this.context
+    const end = clock.now() + SETTLE_PATIENCE
+    const isSettled = (): boolean =>
+      !Array.from(groups.values(), ({ transfer }) => transfer.previous.probeAll(clock.now())).includes(false)
+    while (view.isOpen && clock.now() < end && !isSettled()) await pause(clock, SETTLE_POLL)
+  }
+}

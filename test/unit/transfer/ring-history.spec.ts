@@ -1,0 +1,58 @@
+import { expect } from 'chai'
+import { HashRing, hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { RingHistory } from '../../../src/transfer/ring-history.js'
+import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../../../src/util/constants.js'
+
+/** Members a and b share a machine, and so do c and d. */
+const ringOf = (ids: string): HashRing => new HashRing(Array.from(ids, id => ({ id, name: id, weight: 1, machine: id < 'c' ? 'x' : 'y' })))
+
+/** A key whose owners are these members, in this order. */
+function keyRanked (ids: string): string {
+  for (let i = 0; ; i++) if (ringOf(ids).owners(hash32(`k${i}`), ids.length).join('') === ids) return `k${i}`
+}
+
+/** The history of member a. It has joined with the first change if it was alone before. */
+function historyOf (first: string, ...later: string[]): RingHistory {
+  const history = new RingHistory('a')
+  history.record(ringOf(first), 0, false)
+  for (const [i, ids] of later.entries()) history.record(ringOf(ids), 0, i === 0 && first === 'a')
+  return history
+}
+
+function previous (history: RingHistory, ranking: string, { members = 'abcd', copies = 1 as 1 | 2, now = 0 } = {}): string {
+  return history.previousOwners(hash32(keyRanked(ranking)), copies, now, id => members.includes(id)).join('')
+}
+
+describe('the previous owners of a key', () => {
+  it('are those on the earlier rings, the latest two first, as long as they are members', () => {
+    const history = historyOf('abcd', 'abc', 'ab', 'a')
+    expect([previous(history, 'dcba'), previous(history, 'dcba', { members: 'ad' }), previous(history, 'abcd')]).to.deep.equal(['bc', 'd', ''])
+  })
+
+  it('include the next in line for a member that has just joined, also if that one is leaving by now', () => {
+    expect([previous(historyOf('a', 'abc'), 'acb'), previous(historyOf('a', 'ab', 'a'), 'ab')]).to.deep.equal(['c', 'b'])
+  })
+
+  it('include the holder of the replica', () => {
+    const history = historyOf('abcd', 'acd')
+    expect([previous(history, 'bacd', { copies: 2 }), previous(history, 'bacd', { copies: 2, members: 'acd' })]).to.deep.equal(['bc', 'c'])
+  })
+
+  it('are forgotten after a minute, or after many further changes', () => {
+    expect([TAKE_OVER_WINDOW, TAKE_OVER_WINDOW + 1].map(now => previous(historyOf('ab', 'a'), 'ba', { now }))).to.deep.equal(['b', ''])
+    const after = (changes: number): string => previous(historyOf('ab', ...Array<string>(changes).fill('a')), 'ba')
+    expect([after(MAX_PAST_RINGS), after(MAX_PAST_RINGS + 1)]).to.deep.equal(['b', ''])
+  })
+})
+
+describe('a member counts as the recent owner', () => {
+  it('of a key that it has lost, for one lease', () => {
+    const history = historyOf('ab', 'abc')
+    const [lost, never] = [keyRanked('cab'), keyRanked('cba')]
+    expect([history.ownedLately([never, lost], LEASE - 1), history.ownedLately([never], 0), history.ownedLately([lost], LEASE)]).to.deep.equal([true, false, false])
+  })
+
+  it('of any key if there were more changes than it remembers', () => {
+    expect(historyOf('ab', ...Array<string>(MAX_PAST_RINGS).fill('ab')).ownedLately([keyRanked('ba')], 0)).to.equal(true)
+  })
+})
