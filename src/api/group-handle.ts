@@ -18,7 +18,7 @@ import {
 import type { GetTrace, RemoveTrace } from '../observability/tracing.js'
 import type { GetReport, WaitOptions } from '../read/batch.js'
 import type { CacheGroup } from '../read/cache-group.js'
-import type { HeldClaim } from '../read/claimant.js'
+import type { ObtainedClaim } from '../read/claimant.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
@@ -191,7 +191,7 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
-  #claimOf (key: string, held: HeldClaim): Claim<V> {
+  #claimOf (key: string, held: ObtainedClaim): Claim<V> {
     const { claimant, encoder } = this.#group
     let isOver = false
     return {

@@ -21,10 +21,10 @@ import type { Loader, Make } from './loader.js'
 import type { GroupReader } from './group-reader.js'
 
 /** A claim that this member holds. It has no id if the owner cannot be asked: then only the maker gets the value. */
-export interface HeldClaim { readonly owner: string, readonly id: ClaimId | undefined }
+export interface ObtainedClaim { readonly owner: string, readonly id: ClaimId | undefined }
 
 /** Takes the place of a claim when a caller makes a value without asking the owner. */
-const UNCLAIMED: HeldClaim = { owner: '', id: undefined }
+const UNCLAIMED: ObtainedClaim = { owner: '', id: undefined }
 /**
  * The owner may report a value that this member's get does not find: during a deploy that changes the codec, this
  * member cannot read it. After more such misses than this, the caller makes its own value.
@@ -115,7 +115,7 @@ export class Claimant<V> {
   }
 
   /** Obtains the right to make the value of a key, or the value, which another caller may have made meanwhile. */
-  claim (key: string): Promise<{ value: V } | HeldClaim> {
+  claim (key: string): Promise<{ value: V } | ObtainedClaim> {
     const group = this.#group
     return this.#waitingFor(key, async () => {
       for (let looks = 0; ;) {
@@ -131,7 +131,7 @@ export class Claimant<V> {
   }
 
   /** @param made - undefined = the claimant made no value @returns whether the owner keeps the value */
-  async end ({ owner, id }: HeldClaim, made?: Content): Promise<boolean> {
+  async end ({ owner, id }: ObtainedClaim, made?: Content): Promise<boolean> {
     const { name, encoder, peers, host } = this.#group
     if (id === undefined) return false
     const value = made && { ...made, format: encoder.format }
@@ -235,7 +235,7 @@ export class Claimant<V> {
    * Asks for the claim of a key, and waits while somebody else holds it.
    * @returns undefined when the caller has to look again, usually because there is a value by now
    */
-  async #ask (key: string): Promise<HeldClaim | undefined> {
+  async #ask (key: string): Promise<ObtainedClaim | undefined> {
     const group = this.#group
     const { name, peers } = group
     let owner = group.ring.owner(key) ?? peers.self

@@ -15,7 +15,7 @@ import type { LoadReason } from './back-off.js'
 import type { Flight, FlightResult, OnResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 import type { LoadTask } from './load-calls.js'
-import type { PreviousValues } from './peers.js'
+import type { FetchedValues } from './peers.js'
 
 /**
  * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died,
@@ -145,11 +145,6 @@ export class Loads<V> {
     const now = clock.now()
     const loads = all.filter(load => this.#isMissing(load, now))
     if (loads.length === 0) return
-    // this member may be asking the others right now whether the replicas of a member that has gone are safe
-    if (!peers.fence.isOpen(now) && group.memory.count('replica') > 0) {
-      void peers.fence.resync().then(() => { this.#begin(loads) })
-      return
-    }
     // ask for the leases now, so that the answers come while the loads run
     const contacts = new Map<string, OwnLoad<V>['contact']>()
     for (const load of loads) {
@@ -171,7 +166,7 @@ export class Loads<V> {
     return !flight.isOver
   }
 
-  #fetched (loads: ReadonlyArray<OwnLoad<V>>, values: PreviousValues): void {
+  #fetched (loads: ReadonlyArray<OwnLoad<V>>, values: FetchedValues): void {
     const { ring, clock } = this.#group
     const now = clock.now()
     const moved: Array<OwnLoad<V>> = []

@@ -67,7 +67,7 @@ export interface TransferHooks {
    *
    * @returns undefined if there is nobody to ask; else the values by index. `isHeld`: it is in the store already
    */
-  fetch (keys: readonly string[], now: number): Promise<PreviousValues> | undefined
+  fetch (keys: readonly string[], now: number): Promise<FetchedValues> | undefined
   /** Answers a get of a new owner, or of a member that cannot reach the owner. Never loads. */
   serve (request: ServedGet, now: number): void | Promise<void>
   /** Reports a new value that this member owns, so that its replica is made. */
@@ -82,7 +82,7 @@ export interface TransferHooks {
   readonly hasAnswered: boolean
 }
 
-export type PreviousValues = ReadonlyArray<(Content & { isHeld?: boolean }) | undefined>
+export type FetchedValues = ReadonlyArray<(Content & { isHeld?: boolean }) | undefined>
 
 /** The parts of a node that one group works with. */
 export interface Peers {
