@@ -7,7 +7,8 @@ import { MAX_PACKED_BYTES } from '../util/constants.js'
 /** Short allocations share blocks of this size, each block for allocations of one size class. */
 const BLOCK_BYTES = 4 * MAX_PACKED_BYTES
 /** The smallest size class. */
-const UNIT = 8
+const UNIT_BITS = 3
+const UNIT = 1 << UNIT_BITS
 /** Limit on empty blocks that are kept for reuse; the others go to the garbage collector. */
 const MAX_SPARE_BLOCKS = 16
 
@@ -31,8 +32,8 @@ export interface Block {
 export function allocatedBytes (length: number): number {
   if (length > MAX_PACKED_BYTES) return length
   if (length <= UNIT) return UNIT
-  const step = Math.max(UNIT, 2 ** (28 - Math.clz32(length - 1)))
-  return Math.ceil(length / step) * step
+  const mask = (1 << Math.max(UNIT_BITS, 28 - Math.clz32(length - 1))) - 1
+  return length + mask & ~mask
 }
 
 /** An address is the number of its block times {@link BLOCK_BYTES}, plus its offset there. */

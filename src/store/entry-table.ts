@@ -114,7 +114,7 @@ export class EntryTable<V> {
   chances = new Uint8Array(FIRST_SLOTS)
   /** Differs from {@link ringEpoch} while the last change of the ring has not been applied to the entry. */
   epoch = new Uint8Array(FIRST_SLOTS)
-  /** How often the value was decoded in close succession; see value-decoder.ts. */
+  /** How often the value was decoded; see value-decoder.ts. */
   reads = new Uint8Array(FIRST_SLOTS)
   /** 1 = another member has received the value; see snapshot.ts. */
   isSent = new Uint8Array(FIRST_SLOTS)

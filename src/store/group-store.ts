@@ -243,7 +243,8 @@ export class GroupStore<V> {
       this.#change.settle(table.find(hash, true, key), now)
       this.#change.settle(table.find(hash, false, key), now)
     }
-    return (isReplica ? undefined : table.keptSlots.get(key)) ?? table.find(hash ?? hash32(key), isReplica, key)
+    const kept = isReplica || hash !== undefined ? undefined : table.keptSlots.get(key)
+    return kept ?? table.find(hash ?? hash32(key), isReplica, key)
   }
 
   /**

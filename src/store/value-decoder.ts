@@ -12,12 +12,15 @@ import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'
 
 /**
- * The decoded value of a first read is kept while the cache is less full than this fraction, and keeps fewer than this
- * many. Most values are never read again, and a dropped one leaves garbage of several times its size.
+ * A value that was read n times is kept decoded while the cache is at most n / HOT_READS full. So a cache with room
+ * decodes each value once, and one that is filling up keeps fewer and fewer: most values are never read again, and a
+ * dropped one leaves garbage of several times its size.
  */
-const KEEP_FIRST_READ = { fraction: 0.5, count: 65_536 }
-/** In a full cache, a value is kept decoded after this many reads in close succession. */
 const HOT_READS = 3
+/** A value as short as a number decodes in a moment, so no entry is evicted to keep it decoded. */
+const NUMBER_BYTES = 9
+/** Limit on the decoded values that first reads may add up to. Each is an object that the garbage collector visits. */
+const MAX_KEPT_AT_FIRST = 65_536
 
 export class ValueDecoder<V> {
   readonly #codec: Codec<V>
@@ -95,18 +98,15 @@ export class ValueDecoder<V> {
     const eviction = this.#eviction
     const { cost } = decoded
     if (cost === Infinity) return false
-    const isFirst = table.reads[slot] === 0
-    const reads = (table.reads[slot] = eviction.isRecent(usedAt)
-      ? Math.min(HOT_READS, (table.reads[slot] as number) + 1)
-      : 1)
-    if (isFirst) return table.kept.length < KEEP_FIRST_READ.count && eviction.hasRoom(cost, KEEP_FIRST_READ.fraction)
-    decoded.readAt = this.#node.time
-    if (eviction.hasRoom(cost)) return true
+    const before = eviction.hasRoom(cost) || eviction.isRecent(usedAt) ? table.reads[slot] as number : 0
+    const reads = table.reads[slot] = Math.min(HOT_READS, before + 1)
+    if (reads > 1) decoded.readAt = this.#node.time
+    else if (table.kept.length >= MAX_KEPT_AT_FIRST) return false
+    if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) return eviction.hasRoom(cost, reads / HOT_READS)
     const { mainBytes, capacity } = eviction
     const room = (table.list[slot] as number) <= PROVEN
       ? capacity * (1 - HOT_SHARE)
       : Math.max(capacity - mainBytes, mainBytes * HOT_SHARE)
-    return reads === HOT_READS && cost + (table.cost[slot] as number) <= room &&
-      eviction.makeRoom(cost, 'any', slot)
+    return cost + (table.cost[slot] as number) <= room && eviction.makeRoom(cost, 'any', slot)
   }
 }
