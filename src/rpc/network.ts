@@ -9,10 +9,10 @@ import { within } from '../util/clock.js'
 import { PING, PROBE } from './messages/cluster.js'
 import { Relay } from './relay.js'
 import { StreamOpener } from './stream-opener.js'
-import { Reach } from '../cluster/membership/reach.js'
+import { Reachability } from '../cluster/membership/reachability.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer } from './peer.js'
-import type { ReachInit } from '../cluster/membership/reach.js'
+import type { ReachabilityInit } from '../cluster/membership/reachability.js'
 import type { Others } from './port.js'
 import type { Probed } from './messages/cluster.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
@@ -20,7 +20,9 @@ import type { Registrar } from '@libp2p/interface-internal'
 import type { PeerSettings } from './peer.js'
 
 export interface NetworkInit
-  extends Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>, Omit<ReachInit, 'transport'> {
+  extends
+  Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>,
+  Omit<ReachabilityInit, 'transport'> {
   /**
    * Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See
    * rpc/wire/frames.ts.
@@ -39,7 +41,7 @@ const STREAM_LIMITS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
 const FEW = 64
 
 export class Network implements Others {
-  readonly reach: Reach
+  readonly reach: Reachability
   readonly #relay: Relay | undefined
   readonly #init: NetworkInit
   readonly #peers = new Map<string, Peer>()
@@ -52,7 +54,7 @@ export class Network implements Others {
   constructor (init: NetworkInit) {
     this.#init = init
     const { dialler, relayProtocol } = init
-    const reach = this.reach = new Reach({
+    const reach = this.reach = new Reachability({
       ...init,
       hasMet: id => this.hasMet(id),
       transport: {
@@ -63,7 +65,7 @@ export class Network implements Others {
       }
     })
     const accept = (peer: PeerId, stream: Stream, via: string): void => {
-      reach.lead(peer.toString(), via)
+      reach.setRelay(peer.toString(), via)
       this.peer(peer).accept(stream)
     }
     this.#relay = relayProtocol === undefined ? undefined : new Relay({ ...init, protocol: relayProtocol, accept })

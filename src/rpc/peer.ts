@@ -22,7 +22,7 @@ import type { PeerId, Stream } from '@libp2p/interface'
 import type { PendingRequest } from './pending-request.js'
 import type { RequestQuotas } from './request-quota.js'
 import type { ResponderSettings } from './responder.js'
-import type { Reach } from '../cluster/membership/reach.js'
+import type { Reachability } from '../cluster/membership/reachability.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 const CLOSING_TIME = 200
@@ -37,7 +37,7 @@ export interface PeerSettings extends LinkSettings, ResponderSettings {
    * aborted.
    */
   onPeer: (id: string) => Promise<void>
-  reach: Pick<Reach, 'forget'>
+  reach: Pick<Reachability, 'delete'>
   /** A peer adds itself when a stream from or to it opens. */
   active: Set<Peer>
   /** Called when a peer has been silent for a second on a direct connection. */
@@ -318,7 +318,7 @@ export class Peer implements Other {
   /** Called when a connection to the peer has opened. */
   connected (): void {
     this.wasMet = true
-    this.#settings.reach.forget(this.id)
+    this.#settings.reach.delete(this.id)
     this.reached()
     this.#link.preferDirect()
   }

@@ -5,8 +5,8 @@ import { messageOf } from '../api/errors.js'
 import { Concurrency } from '../util/limits.js'
 import { isRefusal } from '../transport/error-texts.js'
 import type { Clock } from '../util/clock.js'
-import type { Reach } from '../cluster/membership/reach.js'
-import type { Hearsay } from '../cluster/membership/context.js'
+import type { Reachability } from '../cluster/membership/reachability.js'
+import type { IndirectReport } from '../cluster/membership/context.js'
 import type { Dialler } from './dialler.js'
 import type { Relay } from './relay.js'
 import type { Logger, PeerId, Stream } from '@libp2p/interface'
@@ -15,7 +15,7 @@ export interface StreamOpenerInit {
   /** See {@link NetworkInit.protocols}. */
   protocols: string[]
   dialler: Pick<Dialler, 'openStream' | 'isCrowded'>
-  reach: Pick<Reach, 'way' | 'hearers' | 'noteApart'>
+  reach: Pick<Reachability, 'relayOf' | 'relaysTo' | 'noteApart'>
   /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
   clock: Clock
@@ -42,7 +42,7 @@ const FINAL = new Set([
 ])
 
 /** Why no relay was found, by what the other members say of the peer. */
-const NO_RELAY: Readonly<Record<Hearsay, string>> = {
+const NO_RELAY: Readonly<Record<IndirectReport, string>> = {
   heard: 'others hear it',
   silent: 'nobody else hears it',
   unknown: 'not all others say whether they hear it'
@@ -73,7 +73,7 @@ export class StreamOpener {
     const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Route => ({ stream }))
     let isSlow = false
-    if (reach.way(id) === undefined) {
+    if (reach.relayOf(id) === undefined) {
       const isFinal = direct.then(() => true, (err: unknown) => FINAL.has((err as Error).name))
       // a crowded process keeps waiting: its search for a relay would ask all members, and have each of them dial
       do {
@@ -108,10 +108,10 @@ export class StreamOpener {
   /** Opens a stream through the first member that reaches the peer and relays streams. @throws one of NO_RELAY */
   async #viaRelay (id: string, search: { readonly isOver: boolean }): Promise<Route> {
     const { reach, relay, log } = this.#init
-    const hearers = reach.hearers(id)
+    const relays = reach.relaysTo(id)
     let isHeard = false
     while (!search.isOver) {
-      const next = await hearers.next()
+      const next = await relays.next()
       if (next.done === true) throw new Error(NO_RELAY[isHeard ? 'heard' : next.value])
       isHeard = true
       try {

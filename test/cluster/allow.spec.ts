@@ -46,7 +46,7 @@ describe('an allow list', () => {
     })
   }
 
-  it('that one node has shorter than another: a member by hearsay is none', async () => {
+  it('that one node has shorter than another: a member by report is none', async () => {
     const a = await start(0, {})
     const discovery = [bootstrap([addressOf(a)])]
     const b = await start(1, { allow: [ids[0] as PeerId], discovery })

@@ -2,7 +2,7 @@
 
 import { TIMINGS } from '../../src/cluster/membership/timings.js'
 import { Membership } from '../../src/cluster/membership/membership.js'
-import { Reach } from '../../src/cluster/membership/reach.js'
+import { Reachability } from '../../src/cluster/membership/reachability.js'
 import type { MemberRecord } from '../../src/cluster/membership/member-record.js'
 import type { MembershipParts } from '../../src/cluster/membership/membership.js'
 import type { VirtualNetwork } from './virtual-network.js'
@@ -130,7 +130,7 @@ export class VirtualNode {
       isConnected: id => network.isConnected(this, id),
       unreached: id => reach.unreached(id)
     }
-    const reach = new Reach({ clock: network.clock, random: network.random, others: () => this.sees().filter(id => id !== this.id), transport })
+    const reach = new Reachability({ clock: network.clock, random: network.random, others: () => this.sees().filter(id => id !== this.id), transport })
     return transport
   }
 }

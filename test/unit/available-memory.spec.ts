@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { availableMemory, cgroupLimit } from '../../src/util/available-memory.js'
 import { NodeMemory } from '../../src/store/node-memory.js'
 
-describe('the memory that a cache may reckon with', () => {
+describe('the memory available to a cache', () => {
   const MIB = 1024 * 1024
   const rows: Array<[string, { container: number, machine: number, heap: number }, number]> = [
     ['the machine\'s, where nothing else limits it', { container: 0, machine: 4_096 * MIB, heap: 2_048 * MIB }, 4_096 * MIB],

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { backoff } from '../../src/util/backoff.js'
 
-describe('the pause before another attempt', () => {
+describe('the back-off', () => {
   it('lies between half the cap and the cap, which doubles up to the limit', () => {
     fc.assert(fc.property(fc.integer({ min: 1, max: 2_000 }), fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }), (failures, random) => {
       const cap = Math.min(10_000, 250 * 2 ** (failures - 1))

@@ -42,8 +42,8 @@ function watched (work: Promise<void>): { isOver: boolean } {
   return state
 }
 
-describe('the life of a service', () => {
-  it('takes part when the node has started with all that is its own', async () => {
+describe('the lifecycle of a service', () => {
+  it('joins when the node has started all its services', async () => {
     const { life, steps, over } = start()
     life.beforeStart()
     const starting = watched(life.start())
@@ -54,7 +54,7 @@ describe('the life of a service', () => {
     expect(steps).to.deep.equal(['listen', 'join'])
   })
 
-  it('takes part at once where the node runs already', async () => {
+  it('joins at once if the node runs already', async () => {
     const { life, steps, over } = start()
     const starting = watched(life.start())
     await settled()
@@ -75,7 +75,7 @@ describe('the life of a service', () => {
     expect(steps).to.deep.equal(['listen', 'join'])
   })
 
-  it('is stopped once by all who stop it meanwhile: the goodbye is not cut short, and they wait for the end', async () => {
+  it('is stopped once by all who stop it meanwhile: leaving is not cut short, and they wait for the end', async () => {
     const { life, steps, over } = await joined()
     const all = [life.stop(), life.beforeStop(), life.stop()].map(watched)
     await settled()
@@ -118,7 +118,7 @@ describe('the life of a service', () => {
     expect([life.isStopped, steps.includes('listen')]).to.deep.equal([true, false])
   })
 
-  it('ends without a goodbye where it is abandoned, and where it had not joined', async () => {
+  it('ends without leaving if it is abandoned, or it had not joined', async () => {
     const { life, steps } = await joined()
     expect([life.abandon(), life.abandon()]).to.deep.equal([true, false])
     void life.stop()

@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { LeakyCount, putLast } from '../../src/util/limits.js'
 
-describe('a count that leaks', () => {
-  it('runs off at its rate, to nothing and no further', () => {
+describe('a leaky bucket', () => {
+  it('drains at its rate, to nothing and no further', () => {
     const count = new LeakyCount(4)
     expect([count.left(0), count.add(3, 1_000), count.left(1_000), count.left(1_250), count.left(1_750), count.left(9_000)]).to.deep.equal([0, true, 3, 2, 0, 0])
     count.add(1, 9_000)
@@ -31,7 +31,7 @@ describe('a count that leaks', () => {
 })
 
 describe('a map that stays small', () => {
-  it('drops what was put longest ago, and counts what is put anew as new', () => {
+  it('drops what was put longest ago, and counts what is put again as new', () => {
     const map = new Map<string, number>()
     for (const [i, key] of ['a', 'b', 'c', 'a', 'd'].entries()) putLast(map, key, i, 3)
     expect([...map]).to.deep.equal([['c', 2], ['a', 3], ['d', 4]])

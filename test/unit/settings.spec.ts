@@ -124,7 +124,7 @@ describe('the options of a node:', () => {
     expect(['~/cache', '~', '~cache', 'a/~/b'].map(folder => settingsOf({ folder }).folder)).to.deep.equal([`${homedir()}/cache`, homedir(), '~cache', 'a/~/b'])
   })
 
-  it('a name that is mistyped is refused, with those there are', () => {
+  it('a name that is mistyped is refused, and the message lists the known ones', () => {
     expect(() => settingsOf({ clutser: 'x' } as never)).to.throw(InvalidParametersError, /options: expected options among cluster, .+, got "clutser"/)
   })
 })
@@ -138,7 +138,7 @@ describe('the times of the failure detector', () => {
     expect(settingsOf({ membership: { suspicionMin: 4_000, suspicionMax: 4_000 } }).membership).to.include({ suspicionMin: 4_000, suspicionMax: 4_000 })
   })
 
-  it('are refused when a member would be given up that does not know yet that it was frozen', () => {
+  it('are refused when a member would be declared dead that does not know yet that it was frozen', () => {
     expect(refusalOf({ probeTimeout: 400, suspicionMin: 1_699 })).to.equal('InvalidParametersError: membership: expected 2 · probeTimeout + suspicionMin of at least 2500 ms, got 2 · 400 + 1699: a member that stalls for less than that must keep its keys')
     expect(settingsOf({ membership: { probeTimeout: 400, suspicionMin: 1_700 } }).membership).to.include({ probeTimeout: 400, suspicionMin: 1_700 })
   })
@@ -154,7 +154,7 @@ describe('the times of the failure detector', () => {
 describe('the options of a group:', () => {
   check(groupRows, (options: GroupOptions<string>) => groupSettings(options))
 
-  it('a name that is mistyped is refused, with those there are', () => {
+  it('a name that is mistyped is refused, and the message lists the known ones', () => {
     expect(() => groupSettings({ load, maxbytes: 5 } as never)).to.throw(InvalidParametersError, /group options: expected options among load, .+, got "maxbytes"/)
   })
 

@@ -204,12 +204,12 @@ describe('stopping on a signal', () => {
     expect(isStopped).to.equal(true)
   }))
 
-  it('refuses what is no web server, as the application of Express', () => {
+  it('refuses what is not a web server, as the application of Express', () => {
     const app = Object.assign(() => {}, { listen: () => {} })
     expect(() => stopOnSignals({ stop: async () => {} }, { server: app as never })).to.throw('server: expected a web server, as app.listen() returns it, got a function')
   })
 
-  it('leaves the end to others who listen, and listens no more where it was told so', () => withoutKilling(async killed => {
+  it('leaves the end to others who listen, and listens no more after its listeners were removed', () => withoutKilling(async killed => {
     const stopped: string[] = []
     const listener = (): void => {}
     process.on('SIGUSR2', listener)

@@ -25,7 +25,7 @@ describe('what a file of environment variables leaves in an option', () => {
     })
   }
 
-  it('is not seen in names that have blanks or quotes inside', async () => {
+  it('is not seen in names that have whitespace or quotes inside', async () => {
     expect(await warningsOf('GROUPCACHE_ENCODING', () => ['prod', 'my shop', 'Küche', '"a" shop', 'l’été'].map(cluster => settingsOf({ cluster })))).to.deep.equal([])
   })
 })

@@ -50,11 +50,11 @@ export class Connector {
     dialling.add(id)
     while (isWanted()) {
       const outcome = await transport.connect(id)
-      const hearsay = outcome === 'connected' ? 'heard' : await transport.unreached(id)
+      const report = outcome === 'connected' ? 'heard' : await transport.unreached(id)
       // the member may have dialled this node while this node's own dial was still waiting for an answer
-      if (isWanted()) (outcome === 'refused' && hearsay === 'silent' ? onDead : onUnreachable)(id)
+      if (isWanted()) (outcome === 'refused' && report === 'silent' ? onDead : onUnreachable)(id)
       // if others reach the member, a firewall is in the way, and that lasts
-      const ms = delay === undefined || hearsay === 'heard' ? RETRY_DELAY * (0.5 + random()) : delay
+      const ms = delay === undefined || report === 'heard' ? RETRY_DELAY * (0.5 + random()) : delay
       if (isWanted()) await timers.sleep(ms)
     }
     dialling.delete(id)

@@ -19,7 +19,7 @@ export interface MembershipContext {
  * What the other members report about one: 'heard' = one of them reaches it; 'silent' = its host refuses all of them;
  * 'unknown' = some of them cannot say.
  */
-export type Hearsay = 'heard' | 'silent' | 'unknown'
+export type IndirectReport = 'heard' | 'silent' | 'unknown'
 
 /** The network, as the membership sees it. Members are named by peer id. */
 export interface MembershipTransport {
@@ -32,8 +32,10 @@ export interface MembershipTransport {
   isConnected (id: string): boolean
   /** Whether this process has more connections to make than it has time for. Absent = never. */
   isCrowded? (): boolean
-  /** Asks whether other members reach a member that this node could not connect to. See {@link Reach.unreached}. */
-  unreached (id: string): Promise<Hearsay>
+  /**
+   * Asks whether other members reach a member that this node could not connect to. See {@link Reachability.unreached}.
+   */
+  unreached (id: string): Promise<IndirectReport>
   /** Whether a member answers within `timeout` milliseconds. Never rejects. */
   ping (id: string, timeout: number): Promise<boolean>
   /**

@@ -1,7 +1,7 @@
 // The transport of one process: what its membership rules see of the network.
 
 import { isPresent } from '../../../src/cluster/membership/member-record.js'
-import { Reach } from '../../../src/cluster/membership/reach.js'
+import { Reachability } from '../../../src/cluster/membership/reachability.js'
 import { hostOf } from './sim-process.js'
 import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
 import type { MembershipTransport } from '../../../src/cluster/membership/context.js'
@@ -22,13 +22,13 @@ export class ProcessTransport implements MembershipTransport {
   readonly #process: SimProcess
   readonly #network: Network
   readonly #dials = new Map<string, Promise<Outcome>>()
-  readonly #reach: Reach
+  readonly #reach: Reachability
 
   constructor (process: SimProcess) {
     this.#process = process
     this.#network = process.network
     const others = (): string[] => process.membership.all().filter(isPresent).flatMap(({ id }) => id === process.id ? [] : id)
-    this.#reach = new Reach({ clock: process.wire, random: process.network.forRules, others, transport: this })
+    this.#reach = new Reachability({ clock: process.wire, random: process.network.forRules, others, transport: this })
   }
 
   unreached (id: string): ReturnType<MembershipTransport['unreached']> {

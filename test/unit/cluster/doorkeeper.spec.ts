@@ -39,7 +39,7 @@ describe('a doorkeeper', () => {
   })
 
   for (const [when, opened] of [['that opens', 1], ['that was there before it', 0]] as const) {
-    it(`looks at ${opened === 1 ? 'what streams begin with' : 'no stream'} on a connection ${when}`, () => {
+    it(`checks ${opened === 1 ? 'what streams begin with' : 'no stream'} on a connection ${when}`, () => {
       // of which libp2p has chosen the protocol, or has yet to do so
       const stream = { protocol: '', direction: 'inbound', onData: () => {}, send: () => true, readBuffer: new Uint8ArrayList(new Uint8Array(8).fill(0xff)), aborted: 0, abort: () => { stream.aborted++ } }
       const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => stream, streams: [stream], decoder: { buffer: new Uint8Array(0) } }

@@ -3,7 +3,7 @@ import { thisMachine } from '../../../src/cluster/machine.js'
 import { readSystemFile } from '../../../src/util/system-file.js'
 
 describe('the name of a machine', () => {
-  it('is the same for all processes that share a kernel, another one elsewhere, and does not tell its id', () => {
+  it('is the same for all processes that share a kernel, another one elsewhere, and does not reveal its id', () => {
     const [one, other] = ['0ad5ae11-1d3c-4ea8-9b2f-5e0f8a6f3c11\n', '7c2b40f0-93a1-4a51-8f5e-d1f0b2f1a9d4\n']
     expect(thisMachine(() => one)).to.equal(thisMachine(() => one)).and.not.equal(thisMachine(() => other))
     expect(thisMachine(() => one)).to.match(/^[\w-]{12}$/)

@@ -9,7 +9,7 @@ const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`)
 const ownersIn = (view: View): Set<string | undefined> => new Set(KEYS.map(key => view.owner(key)))
 
 describe('members of one name', () => {
-  it('have one place on the ring: that of the one which is there for the longest, in whatever order they come', () => {
+  it('have one ring position: that of the one which is there for the longest, in whatever order they come', () => {
     const claims = [record(A, { name: 'n', since: 3 }), record(B, { name: 'n', since: 1 }), record(C, { name: 'n', since: 2 })]
     for (const order of [[0, 1, 2], [2, 1, 0], [1, 0, 2]]) {
       const view = viewOf('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
@@ -64,7 +64,7 @@ function later (): Checked {
 }
 
 describe('a node whose name another member has', () => {
-  it('asks that one whether it is alive, once, and is told so when it answers', async () => {
+  it('asks that one whether it is alive, once, and reports that when it answers', async () => {
     const { view, check, pinged, answers, answer } = later()
     check.check()
     expect([check.isPending, pinged]).to.deep.equal([false, []])
@@ -90,7 +90,7 @@ describe('a node whose name another member has', () => {
     expect([check.taken, answers.length, answers[1]]).to.deep.equal([undefined, 2, undefined])
   })
 
-  it('is told nothing of one that does not answer, and asks it again for as long as it is a member', async () => {
+  it('reports nothing about one that does not answer, and asks it again for as long as it is a member', async () => {
     const { clock, view, check, answers, pinged, answer } = later()
     view.put(record(A, { name: 'n', since: 1 }))
     check.check()
@@ -105,7 +105,7 @@ describe('a node whose name another member has', () => {
     expect([pinged, clock.timers]).to.deep.equal([[A, A], 0])
   })
 
-  it('forgets what it was told when it stops', async () => {
+  it('discards the result when it stops', async () => {
     const { clock, view, check, pinged, answer } = later()
     view.put(record(A, { name: 'n', since: 1 }))
     check.check()

@@ -7,7 +7,7 @@ import { NOTHING } from '../../../src/observability/rates.js'
 const busy = { gets: 1_234, hits: 1_000, loads: 12.5, loadErrors: 0, peerErrors: 0.02, cached: 5_000_000_000, median: 0, p99: 31 }
 
 describe('the last day', () => {
-  it('takes 16 bytes a minute, and tells each number to a thousandth', () => {
+  it('takes 16 bytes a minute, and stores each number to a thousandth', () => {
     const day = new Day()
     for (let minute = 0; minute < 2_000; minute++) day.add(minute < 1_999 ? NOTHING : busy)
     expect(day.bytes).to.have.length(24 * 60 * 16)

@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import { MemberEvents } from '../../../src/observability/member-events.js'
 import { FakeClock } from '../../support/fake-clock.js'
 
-describe('what a member remembers of the others', () => {
+describe('the member events', () => {
   const one = (name: string): { name: string, id: string } => ({ name, id: `id of ${name}` })
 
-  it('is who is missing, until the same one comes back, or a new one takes its place', async () => {
+  it('list the missing members, until the same one comes back, or a new one replaces it', async () => {
     const clock = new FakeClock()
     const events = new MemberEvents(clock)
     await clock.advance(60_000)
@@ -20,7 +20,7 @@ describe('what a member remembers of the others', () => {
     expect(events.report().events.map(({ kind }) => kind)).to.deep.equal(['join', 'dismiss', 'join', 'join', 'fail', 'fail', 'fail'])
   })
 
-  it('is who is missing, though another one is restarted in order', () => {
+  it('list the missing members, though another one is restarted gracefully', () => {
     const events = new MemberEvents(new FakeClock())
     events.record('fail', one('dead'))
     events.record('leave', one('m1'))
@@ -37,7 +37,7 @@ describe('what a member remembers of the others', () => {
       events = new MemberEvents(clock)
     })
 
-    it('is who is missing again once a script has left, or has stayed without taking a place', async () => {
+    it('list the missing members again once a script has left, or has stayed without taking a ring position', async () => {
       events.record('fail', one('dead'))
       events.record('join', asker('script'))
       expect(events.missing).to.equal(0)
@@ -48,14 +48,14 @@ describe('what a member remembers of the others', () => {
       expect(events.report().missing.map(({ name }) => name)).to.deep.equal(['dead'])
     })
 
-    it('is who is missing at once, though members that only ask have come a moment before', async () => {
+    it('list the missing members at once, though client-only members have come a moment before', async () => {
       events.record('join', asker('app'))
       await clock.advance(1)
       events.record('fail', one('store'))
       expect(events.missing).to.equal(1)
     })
 
-    it('is nobody once the newcomer has a place of its own, but not that of a member that stops', async () => {
+    it('list nobody once the newcomer has a ring position of its own, but not that of a member that stops', async () => {
       events.record('fail', one('dead'))
       for (const name of ['heir', 'new']) events.record('join', asker(name))
       expect(events.onRing('heir', 'stopping')).to.equal(undefined)
@@ -67,7 +67,7 @@ describe('what a member remembers of the others', () => {
 
     for (const self of [false, true]) {
       for (const order of ['before', 'after']) {
-        it(`is nobody where ${self ? 'this member' : 'a newcomer'} has waited, and takes a place ${order} the death is known`, async () => {
+        it(`list nobody where ${self ? 'this member' : 'a newcomer'} has waited, and takes a ring position ${order} the death is known`, async () => {
           if (self) events.onRing('new', undefined, self)
           else events.record('join', asker('new'))
           await clock.advance(3_000)
@@ -80,7 +80,7 @@ describe('what a member remembers of the others', () => {
       }
     }
 
-    it('is who dies right after a step of a deploy, but not who is killed when its heir has its place', () => {
+    it('list a member that dies right after a step of a deploy, but not one that is killed when its replacement has its position', () => {
       for (const id of ['old', 'older']) events.onRing(id, id)
       for (const id of ['heir', 'next heir']) events.record('join', asker(id))
       events.onRing('heir', 'old')
@@ -91,7 +91,7 @@ describe('what a member remembers of the others', () => {
       expect(events.report().missing.map(({ name }) => name)).to.deep.equal(['dead'])
     })
 
-    it('is an heir that dies before its predecessor has left', () => {
+    it('list a replacement that dies before its predecessor has left', () => {
       events.onRing('old', 'old')
       events.record('join', asker('heir'))
       events.onRing('old', undefined)
@@ -100,7 +100,7 @@ describe('what a member remembers of the others', () => {
       expect(events.missing).to.equal(1)
     })
 
-    it('is nobody once a process has a place that crashed while it waited, and was started again', async () => {
+    it('list nobody once a process has a ring position that crashed while it waited, and was started again', async () => {
       events.record('fail', one('dead'))
       for (const kind of ['join', 'fail'] as const) events.record(kind, asker('first try'))
       events.record('join', asker('second try'))
@@ -109,14 +109,14 @@ describe('what a member remembers of the others', () => {
       expect(events.missing).to.equal(0)
     })
 
-    it('is who is missing, though another one is restarted in order and waits for a place', () => {
+    it('list the missing members, though another one is restarted gracefully and waits for a ring position', () => {
       events.record('fail', one('dead'))
       for (const kind of ['leave', 'join'] as const) events.record(kind, asker('again'))
       events.onRing('again', 'again')
       expect(events.missing).to.equal(1)
     })
 
-    it('is nobody where one that only asks takes the place of another', async () => {
+    it('list nobody where a client-only member replaces another', async () => {
       events.record('fail', asker('app'))
       expect(events.record('join', asker('next'))?.name).to.equal('app')
       await clock.advance(100_000)
@@ -124,14 +124,14 @@ describe('what a member remembers of the others', () => {
     })
   })
 
-  it('is nobody where another process has the name of the dead one already', () => {
+  it('list nobody where another process has the name of the dead one already', () => {
     const events = new MemberEvents(new FakeClock())
     events.onRing('the older one', 'm1')
     events.record('fail', one('m1'))
     expect(events.missing).to.equal(0)
   })
 
-  it('does not say of those whom it finds when it starts that they came', async () => {
+  it('do not count the members found at the start as joining', async () => {
     const clock = new FakeClock()
     const events = new MemberEvents(clock)
     events.record('join', one('m1'))

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Recent } from '../../../src/observability/recent.js'
 import { isTooSmall } from '../../../src/observability/troubles.js'
 
-it('what a group did lately is that of half a minute, and of failures only those that go on', () => {
+it('what a group did recently is that of half a minute, and of failures only those that go on', () => {
   const recent = new Recent(0)
   const counts = { gets: 0, loads: 0, failedGets: 0, evictions: 0, loadedAgain: 0 }
   const seen: Array<[second: number, gets: number, failed: number]> = []

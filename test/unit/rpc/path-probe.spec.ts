@@ -7,7 +7,7 @@ import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
-import type { Hearsay } from '../../../src/cluster/membership/context.js'
+import type { IndirectReport } from '../../../src/cluster/membership/context.js'
 import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
@@ -17,7 +17,7 @@ interface Situation {
   /** Whether a new connection can be made. */
   connects?: boolean
   losesLarge?: boolean
-  hearsay?: Hearsay
+  report?: IndirectReport
   /** The peer answers on its old connection only when it answers on a new one, which is after the handshake. */
   wasBusy?: boolean
   /** Milliseconds of a fallback that the far end is asked for, in place of what a member asks for. */
@@ -25,7 +25,7 @@ interface Situation {
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
-async function look ({ connects = true, losesLarge = false, hearsay = 'silent', wasBusy = false, asksFor }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
+async function look ({ connects = true, losesLarge = false, report = 'silent', wasBusy = false, asksFor }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
   let connections: Array<Connection & { name: string }> = []
@@ -69,7 +69,7 @@ async function look ({ connects = true, losesLarge = false, hearsay = 'silent', 
       }
     },
     registrar: { handle: async (_protocol, handle) => { if (at === 'far') handler = handle }, unhandle: async () => {} },
-    network: { peer: () => peerOf(at, other), reach: { unreached: async () => hearsay } } as never,
+    network: { peer: () => peerOf(at, other), reach: { unreached: async () => report } } as never,
     onLargeLost: id => { lost.push(id) },
     clock,
     log: fakeLog()
@@ -102,7 +102,7 @@ describe('a silent peer', () => {
   })
 
   it('loses its connection when no new one can be made, though others hear it', async () => {
-    expect((await look({ connects: false, hearsay: 'heard' })).left).to.deep.equal([])
+    expect((await look({ connects: false, report: 'heard' })).left).to.deep.equal([])
   })
 
   it('is left alone when it was only busy', async () => {

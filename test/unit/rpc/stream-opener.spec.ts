@@ -6,7 +6,7 @@ import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
-import type { Hearsay } from '../../../src/cluster/membership/context.js'
+import type { IndirectReport } from '../../../src/cluster/membership/context.js'
 import type { Dialler } from '../../../src/rpc/dialler.js'
 import type { Route } from '../../../src/rpc/stream-opener.js'
 import type { Stream } from '@libp2p/interface'
@@ -14,8 +14,8 @@ import type { Stream } from '@libp2p/interface'
 const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
 
-/** @param heardBy - members that hear the peer @param hearsay - what the others say @param leads - whether the first ones lead streams on */
-function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], hearsay?: Hearsay, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
+/** @param heardBy - members that hear the peer @param report - what the others say @param leads - whether the first ones lead streams on */
+function start (direct: Dialler['openStream'], { heardBy = [], report = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], report?: IndirectReport, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
   const clock = new FakeClock()
   const apart: string[] = []
   let directs = 0
@@ -23,11 +23,11 @@ function start (direct: Dialler['openStream'], { heardBy = [], hearsay = 'silent
     protocols: ['/rpc/1.1.0'],
     dialler: { openStream: direct, get isCrowded () { return isCrowded() } },
     reach: {
-      way: () => undefined,
+      relayOf: () => undefined,
       noteApart: (id, via) => { apart.push(`${id} ${via}`) },
-      hearers: async function * () {
+      relaysTo: async function * () {
         yield * heardBy
-        return hearsay
+        return report
       }
     },
     relay: { open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol')) },
@@ -103,7 +103,7 @@ describe('the way to a peer', () => {
 
   it('ends at a host that refuses only if no other member hears the peer: else it is no dead process', async () => {
     expect(isRefusal(await rejection(start(refused).open()))).to.equal(true)
-    expect(isRefusal(await rejection(start(refused, { hearsay: 'unknown' }).open()))).to.equal(false)
+    expect(isRefusal(await rejection(start(refused, { report: 'unknown' }).open()))).to.equal(false)
     expect(isRefusal(await rejection(start(refused, { heardBy: ['old'], leads: false }).open())), 'with members of earlier versions, which lead nobody on').to.equal(false)
   })
 })

@@ -1,6 +1,6 @@
 // Mutations of the safeguards for members that cannot reach each other.
 
-import { Reach } from '../../../../src/cluster/membership/reach.js'
+import { Reachability } from '../../../../src/cluster/membership/reachability.js'
 import { Relay } from '../../../../src/rpc/relay.js'
 import { patch } from '../../patch.js'
 import * as firewalls from '../scenarios/firewalls.js'
@@ -8,12 +8,12 @@ import type { Mutation } from '../scenario.js'
 
 /** What the others say of a member that this one cannot reach is not listened to. */
 function believesFirewalls (): () => void {
-  return patch(Reach, 'hearers', () => async function * () { return 'silent' })
+  return patch(Reachability, 'relaysTo', () => async function * () { return 'silent' })
 }
 
 /** Who does not say whether it hears a member counts as one that says no. */
 function takesSilenceForNo (): () => void {
-  return patch(Reach, 'hearers', original => async function * (this: Reach, id) {
+  return patch(Reachability, 'relaysTo', original => async function * (this: Reachability, id) {
     const all = original.call(this, id)
     let next = await all.next()
     for (; next.done !== true; next = await all.next()) yield next.value
@@ -35,12 +35,12 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a newcomer that has met nobody takes a refused connection for a death',
     scenario: firewalls.newcomerIsRefused,
-    apply: () => patch(Reach, 'knowsOnlyByNews', () => () => false)
+    apply: () => patch(Reachability, 'isKnownOnlyByGossip', () => () => false)
   },
   {
     name: 'witnesses that refuse connections too are assumed dead',
     scenario: firewalls.onlyWitnessIsRefused,
-    apply: () => patch(Reach, 'mayBeThere', () => async () => false)
+    apply: () => patch(Reachability, 'mayBeThere', () => async () => false)
   },
   {
     name: 'no member relays streams',

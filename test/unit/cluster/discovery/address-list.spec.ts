@@ -50,7 +50,7 @@ function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | 
 }
 
 describe('a list of addresses', () => {
-  it('is dialled once; who is connected is left alone, and dialled again when the connection is lost', async () => {
+  it('is dialled once; a connected peer is left alone, and dialled again when the connection is lost', async () => {
     const { list, dialled, members } = setUp()
     for (let turn = 0; turn < 5; turn++) {
       list.set([A])
@@ -63,7 +63,7 @@ describe('a list of addresses', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('takes up another peer that is at an address now', async () => {
+  it('accepts another peer that is at an address now', async () => {
     let who = 0
     const { list, members, peers } = setUp((_address, peers) => peers[who] as PeerId)
     list.set([A])
@@ -87,7 +87,7 @@ describe('a list of addresses', () => {
     expect(log.lines[0]).to.match(/is this node's own address: no other member is found there/)
   })
 
-  it('does not dial an address again while that is under way', async () => {
+  it('does not dial an address again while that is in flight', async () => {
     const { list, dialled } = setUp(() => new Promise(() => {}))
     for (let turn = 0; turn < 5; turn++) list.set([A])
     await settled()
@@ -106,7 +106,7 @@ describe('a list of addresses', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`dials what refuses less and less often, at least once in about a minute, for ever, and says so once (seed ${seed})`, async () => {
+    it(`dials what refuses less and less often, at least once in about a minute, forever, and logs that once (seed ${seed})`, async () => {
       const { list, clock, dialled, log } = setUp(() => { throw new Error('refused') }, seeded(seed))
       const turns = async (count: number): Promise<number> => {
         const before = dialled.length
@@ -123,7 +123,7 @@ describe('a list of addresses', () => {
     })
   }
 
-  it('says when a failure becomes another one, and when it is over', async () => {
+  it('logs when a failure becomes another one, and when it is over', async () => {
     const answers: Array<string | undefined> = ['refused', 'refused', 'no route', undefined]
     const { list, clock, log } = setUp((_address, peers) => {
       const failure = answers.shift()
@@ -137,7 +137,7 @@ describe('a list of addresses', () => {
     expect(log.lines.map(line => /refused|no route|answers again/.exec(line)?.[0])).to.deep.equal(['refused', 'no route', 'answers again'])
   })
 
-  it('dials an address that turns out to be its own no more, and says so once; a name it tries again', async () => {
+  it('dials an address that turns out to be its own no more, and logs that once; a name it tries again', async () => {
     const name = multiaddr('/dns4/cache/tcp/1')
     const { list, clock, dialled, log } = setUp(() => { throw new InvalidParametersError('own') })
     for (let turn = 0; turn < 60; turn++) {
@@ -150,7 +150,7 @@ describe('a list of addresses', () => {
     expect(log.lines.map(line => /leads to this node itself/.test(line))).to.deep.equal([true, true])
   })
 
-  it('forgets what is listed no more, also who waits for its turn', async () => {
+  it('forgets what is listed no more, also an address that waits for its turn', async () => {
     const many = Array.from({ length: 20 }, (_, i) => multiaddr(`/ip4/10.0.1.${i}/tcp/1`))
     const slow = Promise.withResolvers<PeerId>()
     const { list, dialled, peers } = setUp(() => slow.promise)
@@ -196,7 +196,7 @@ describe('a list of addresses', () => {
     expect(dialled).to.have.length(17)
   })
 
-  it('ends with stop: what is under way is aborted and not complained about, and nothing is dialled any more', async () => {
+  it('ends with stop: what is in flight is aborted and not logged, and nothing is dialled any more', async () => {
     const dial = Promise.withResolvers<PeerId>()
     const { list, dialled, signals, log } = setUp(() => dial.promise)
     list.set([A])
@@ -208,7 +208,7 @@ describe('a list of addresses', () => {
     expect([dialled, signals[0]?.aborted, log.lines]).to.deep.equal([[String(A)], true, []])
   })
 
-  it('rests between two checks of an address that had failed, once its peer is back by another way', async () => {
+  it('waits between two checks of an address that had failed, once its peer is back by another route', async () => {
     const every = 5_000
     const { list, clock, dialled, known } = setUp(() => { throw new Error('refused') }, undefined, every)
     list.set([A])

@@ -9,7 +9,7 @@ import type { PeerId } from '@libp2p/interface'
 const SEED = '/ip4/10.0.0.7/tcp/4001'
 
 describe('bootstrap()', () => {
-  it('refuses options that there are not', () => {
+  it('refuses unknown options', () => {
     for (const wrong of [null, 5, { interval: 1_000 }]) expect(() => bootstrap([SEED], wrong as never)).to.throw(InvalidParametersError, 'bootstrap options: expected')
   })
 
@@ -25,7 +25,7 @@ describe('bootstrap()', () => {
     return { ...fake, clock, source }
   }
 
-  it('dials seeds without the blanks and line ends around them', async () => {
+  it('dials seeds without the whitespace and line ends around them', async () => {
     const named = `${SEED}/p2p/12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg`
     const { dialled } = start(undefined, `${SEED}, ${named}\r`.split(','))
     await settled()
@@ -38,7 +38,7 @@ describe('bootstrap()', () => {
     expect(dialled).to.deep.equal([SEED, '/dns4/cache-0.internal/tcp/4001'])
   })
 
-  it('redials a seed that is away for ever, at most ten seconds apart', async () => {
+  it('redials a seed that is down forever, at most ten seconds apart', async () => {
     const { dialled, clock } = start(() => { throw new Error('away') })
     await clock.advance(250 + 500 + 1_000)
     expect(dialled).to.have.length(4)
@@ -47,7 +47,7 @@ describe('bootstrap()', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`redials with pauses from half the cap to the cap, a different one each time (seed ${seed})`, async () => {
+    it(`redials with delays from half the cap to the cap, a different one each time (seed ${seed})`, async () => {
       const clock = new FakeClock()
       const times: number[] = []
       const { context } = fakeContext(() => {
@@ -65,7 +65,7 @@ describe('bootstrap()', () => {
     })
   }
 
-  it('takes up the peer that is at the address of a seed now', async () => {
+  it('accepts the peer that is at the address of a seed now', async () => {
     const clock = new FakeClock()
     const { context, peers, dialled } = fakeContext()
     const there = new Set<string>()
@@ -88,7 +88,7 @@ describe('bootstrap()', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('looks again at a name that led to this node, which it says once: there may be another one behind it next time', async () => {
+  it('redials a name that led to this node, which it logs once: there may be another one behind it next time', async () => {
     let isOwn = true
     const { dialled, clock, log } = start(() => { if (isOwn) throw new InvalidParametersError('own') }, ['/dns4/cache/tcp/4001'])
     await clock.advance(60_000)
@@ -137,7 +137,7 @@ describe('bootstrap()', () => {
     }
   })
 
-  it('says that its list is empty, or that an address is its own', async () => {
+  it('logs that its list is empty, or that an address is its own', async () => {
     expect(start(undefined, []).log.lines.join()).to.match(/list of seeds is empty/)
     const own = start(() => { throw new InvalidParametersError('own') }, ['/ip4/10.0.0.1/tcp/1'])
     await own.clock.advance(60_000)
@@ -160,7 +160,7 @@ describe('bootstrap()', () => {
     expect(dialled).to.deep.equal(many.slice(0, 1_000))
   })
 
-  it('looks after a connected seed without dialling it, and dials again when it is lost', async () => {
+  it('checks a connected seed without dialling it, and dials again when it is lost', async () => {
     const { dialled, clock, connected } = start()
     await clock.advance(60_000)
     expect(dialled).to.have.length(1)
@@ -169,7 +169,7 @@ describe('bootstrap()', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('begins with short pauses again after a success', async () => {
+  it('begins with short delays again after a success', async () => {
     let isAway = true
     const { dialled, clock, connected } = start(() => { if (isAway) throw new Error('away') })
     await clock.advance(60_000)
@@ -190,7 +190,7 @@ describe('bootstrap()', () => {
     expect(dialled.length).to.be.greaterThan(4)
   })
 
-  it('ends with stop: no timer, the dial under way is aborted, no other begins', async () => {
+  it('ends with stop: no timer, the dial in flight is aborted, no other begins', async () => {
     for (const isDialling of [true, false]) {
       const { dialled, clock, source, signals } = start(() => isDialling ? new Promise(() => {}) : undefined)
       await settled()
@@ -202,7 +202,7 @@ describe('bootstrap()', () => {
     }
   })
 
-  it('ends with stop also when the dial under way ends after it', async () => {
+  it('ends with stop also when the dial in flight ends after it', async () => {
     for (const isWell of [true, false]) {
       const dial = Promise.withResolvers<void>()
       const { clock, source } = start(() => dial.promise)
@@ -225,7 +225,7 @@ describe('bootstrap()', () => {
     expect(() => bootstrap(new Array(1))).to.throw(InvalidParametersError, /expected a multiaddr such as .+, got undefined/)
   })
 
-  it('refuses what is no array', () => {
+  it('refuses what is not an array', () => {
     for (const wrong of [SEED, undefined, null, {}, new Set([SEED])]) expect(() => bootstrap(wrong as string[])).to.throw(InvalidParametersError, /expected an array of multiaddrs or of host:port, got /)
   })
 })

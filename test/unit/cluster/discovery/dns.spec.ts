@@ -115,7 +115,7 @@ describe('dns()', () => {
     ['addresses of the other family, or with a zone', ['fd00::1', 'fe80::1%eth0']]
   ]
   for (const [what, answer] of nonsense) {
-    it(`keeps what is known, and says so once, when the resolver answers ${what}`, async () => {
+    it(`keeps the known state, and logs that once, when the resolver answers ${what}`, async () => {
       const { replaced, clock, zone, log } = start({ [`A ${NAME}`]: ['10.0.0.1', '10.0.0.2'] })
       await clock.advance(0)
       const known = [['/ip4/10.0.0.1/tcp/4001', '/ip4/10.0.0.2/tcp/4001']]
@@ -148,7 +148,7 @@ describe('dns()', () => {
     })
   }
 
-  it('keeps what one question was answered last when it is not answered, and the other one is', async () => {
+  it('keeps what one query was answered last when it is not answered, and the other one is', async () => {
     const { replaced, clock, zone } = start({ [`A ${NAME}`]: ['10.0.0.1'], [`AAAA ${NAME}`]: ['fd00::1'] })
     await clock.advance(0)
     zone[`AAAA ${NAME}`] = 'ESERVFAIL'
@@ -185,7 +185,7 @@ describe('dns()', () => {
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1']])
   })
 
-  it('leaves out SRV records that are none, and uses the others', async () => {
+  it('leaves out SRV malformed records, and uses the others', async () => {
     const records = [null, 5, 'x', {}, { name: 'a' }, { name: '', port: 1 }, { name: '.', port: 1 }, { name: 'a', port: 0 }, { name: 'a', port: 65_536 }, { name: 'a', port: 1.5 }, { name: 'a', port: '1' }, { name: 'a', port: 1 }]
     const { replaced, clock } = start({ [`SRV ${SERVICE}`]: records, 'A a': ['10.0.0.1'] }, { hostname: SERVICE })
     await clock.advance(0)
@@ -210,7 +210,7 @@ describe('dns()', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`asks every ten seconds, give or take a quarter, a different pause each time (seed ${seed})`, async () => {
+    it(`asks every ten seconds, give or take a quarter, a different delay each time (seed ${seed})`, async () => {
       const times: number[] = []
       const clock = new FakeClock()
       const resolver: NameResolver = {
@@ -229,7 +229,7 @@ describe('dns()', () => {
     })
   }
 
-  it('gives up a resolver that does not answer, keeps what is known, and asks again', async () => {
+  it('gives up a resolver that does not answer, keeps the known state, and asks again', async () => {
     const { replaced, clock, zone, log, resolver } = start({ [`A ${NAME}`]: ['10.0.0.1'] })
     await clock.advance(0)
     zone[`A ${NAME}`] = new Promise(() => {})
@@ -239,7 +239,7 @@ describe('dns()', () => {
     expect(resolver.asked.filter(question => question === `A ${NAME}`)).to.have.length(3)
   })
 
-  it('finds members again after a turn in which no question was answered', async () => {
+  it('finds members again after a round in which no query was answered', async () => {
     const targets = Array.from({ length: 16 }, (_, i) => `t${i}`)
     const zone: Zone = { [`SRV ${SERVICE}`]: targets.map(name => ({ name, port: 1 })) }
     for (const name of targets) zone[`A ${name}`] = new Promise(() => {})
@@ -307,7 +307,7 @@ describe('dns()', () => {
 })
 
 describe('dns() with the resolver of the system', () => {
-  it('holds no resolver of a turn that is over', async () => {
+  it('holds no resolver of a round that is over', async () => {
     const clock = new FakeClock()
     const { context, replaced } = fakeContext()
     let held = 0

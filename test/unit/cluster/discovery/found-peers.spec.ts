@@ -55,7 +55,7 @@ describe('peers that were found', () => {
     expect([none.dialled.length, none.log.lines.length]).to.deep.equal([16, 1])
   })
 
-  it('are not dialled again while that is under way, and can be found again after it', async () => {
+  it('are not dialled again while that is in flight, and can be found again after it', async () => {
     const { found, clock, dialled, connected } = setUp()
     for (let i = 0; i < 5; i++) found(`/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)
     expect(clock.timers).to.equal(1)
@@ -67,7 +67,7 @@ describe('peers that were found', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('are left alone after stop: no timer, no dial, no word', async () => {
+  it('are left alone after stop: no timer, no dial, no log line', async () => {
     const dial = Promise.withResolvers<void>()
     const { found, clock, dialled, foundPeers, signals, log } = setUp(() => dial.promise)
     found(`/ip4/10.0.0.7/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.8/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)

@@ -32,7 +32,7 @@ describe('host()', () => {
     expect(() => host(5 as never)).to.throw(InvalidParametersError, /expected an object, got 5/)
   })
 
-  it('goes on after packets that are none', async () => {
+  it('goes on after malformed packets', async () => {
     const sockets = new UnwiredSockets()
     const { source, fake } = start('test', ({ context }) => context.peerId.toString())
     try {
@@ -63,7 +63,7 @@ describe('host()', () => {
     }
   })
 
-  it('says in the log that nobody else has answered, and no more once somebody has', async () => {
+  it('logs that nobody else has answered, and no more once somebody has', async () => {
     const cluster = randomUUID()
     const one = start(cluster, ({ context }) => context.peerId.toString())
     await one.source.start()

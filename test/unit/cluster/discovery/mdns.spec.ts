@@ -20,7 +20,7 @@ describe('mdns()', () => {
     expect(() => mdns(5 as never)).to.throw(InvalidParametersError, /expected an object, got 5/)
   })
 
-  it('tells of all addresses but those of loopback, public ones as well, once a second at the most', async () => {
+  it('announces all addresses but those of loopback, public ones as well, once a second at most', async () => {
     const { context } = fakeContext()
     const tag = serviceTag(context.cluster)
     const [own, at] = [context.peerId.toString(), (ip: string) => multiaddr(`/ip4/${ip}/tcp/1/p2p/${context.peerId.toString()}`)]
@@ -43,7 +43,7 @@ describe('mdns()', () => {
     }
   })
 
-  it('goes on after packets that are none, and questions that it cannot answer', async () => {
+  it('goes on after malformed packets, and queries that it cannot answer', async () => {
     const { context, dialled, peers, log } = fakeContext()
     const tag = serviceTag(context.cluster)
     context.addresses = () => { throw new Error('no file descriptor') }

@@ -16,7 +16,7 @@ describe('pull()', () => {
     return { ...fake, clock, source }
   }
 
-  it('calls its function at once and then at every interval, and hands the list on', async () => {
+  it('calls its function at once and then at every interval, and passes the list on', async () => {
     let calls = 0
     const { replaced, clock } = start(async () => [SEED, `/ip4/10.0.0.8/tcp/${++calls}`])
     await clock.advance(0)
@@ -51,7 +51,7 @@ describe('pull()', () => {
     ['returns what throws when it is read', () => ({ [Symbol.iterator] () { throw new Error('no') } })]
   ]
   for (const [what, fn] of bad) {
-    it(`keeps what is known, says so once, and calls again, when its function ${what}`, async () => {
+    it(`keeps the known state, logs that once, and calls again, when its function ${what}`, async () => {
       let calls = 0
       const { replaced, clock, log } = start(options => {
         calls++
@@ -63,7 +63,7 @@ describe('pull()', () => {
     })
   }
 
-  it('hands on what is known when its function fails, so that who got lost is found again, and says when that is over', async () => {
+  it('passes on the known state when its function fails, so that a lost peer is found again, and logs when that is over', async () => {
     const answers: PullFunction[] = [() => [SEED], () => { throw new Error('no registry') }, () => [], () => { throw new Error('no registry') }, () => ['/ip4/10.0.0.9/tcp/1']]
     const { replaced, clock, log } = start(options => (answers.shift() as PullFunction)(options))
     await clock.advance(4_000)
@@ -72,7 +72,7 @@ describe('pull()', () => {
     expect(log.lines[0]).to.include('pull').and.to.include('answers again')
   })
 
-  it('hands on the good addresses of a list that has others, with those known before, and says so once', async () => {
+  it('passes on the good addresses of a list that has others, with those known before, and logs that once', async () => {
     const answers = [[SEED, '/ip4/10.0.0.8/tcp/1'], ['nonsense', null, 5, SEED, {}], ['nonsense', SEED], [SEED]]
     const { replaced, clock, log } = start(() => answers.shift() as string[])
     await clock.advance(3_000)
@@ -138,7 +138,7 @@ describe('pull()', () => {
     expect([signal?.aborted, replaced, clock.timers]).to.deep.equal([true, [], 0])
   })
 
-  it('refuses what is no function, and wrong options', () => {
+  it('refuses what is not a function, and wrong options', () => {
     for (const wrong of [undefined, null, [SEED], 'x']) expect(() => pull(wrong as unknown as PullFunction)).to.throw(InvalidParametersError, /^pull: expected a function, got /)
     expect(() => pull(() => [], { interval: 0 })).to.throw(InvalidParametersError, /^pull interval: .+, got 0$/)
     expect(() => pull(() => [], { every: 5 } as never)).to.throw(InvalidParametersError, /pull options: .+interval.+, got "every"/)

@@ -131,7 +131,7 @@ describe('the sources of a node', () => {
     expect(stopped).to.equal(1)
   })
 
-  it('are made anew by each start', async () => {
+  it('are created again by each start', async () => {
     const source = idle()
     const { sources } = setUp([source.discovery])
     for (let i = 0; i < 2; i++) {
@@ -173,7 +173,7 @@ describe('the sources of a node', () => {
       expect(dialled).to.have.length(2)
     })
 
-    it('have the good addresses of a list dialled, and what is wrong said once', async () => {
+    it('have the good addresses of a list dialled, and what is wrong logged once', async () => {
       const source = idle()
       const { sources, dialled, log } = setUp([source.discovery])
       await sources.start()
@@ -202,7 +202,7 @@ describe('the sources of a node', () => {
       expect([dialled.length, most, log.errors.length]).to.deep.equal([2_000, 16, 2])
     })
 
-    it('are told of a list that is none', async () => {
+    it('are told of a value that is not a list', async () => {
       const source = idle()
       const { sources } = setUp([source.discovery])
       await sources.start()
@@ -224,7 +224,7 @@ describe('the sources of a node', () => {
       expect(sets.map(({ peers }) => peers)).to.deep.equal([[A, B], [A, B, C], [A, C]])
     })
 
-    it('keep whom another source has connected to', async () => {
+    it('keep the peers that another source has connected to', async () => {
       const [list, seed] = [idle(), idle()]
       const { sources, sets, peers } = setUp([list.discovery, seed.discovery], { isManual: true })
       await sources.start()
@@ -233,7 +233,7 @@ describe('the sources of a node', () => {
       expect(sets).to.deep.equal([{ peers: [A], keep: [(peers[0] as PeerId).toString()] }])
     })
 
-    it('keep who is known when a list is empty, or nothing in it can be read', async () => {
+    it('keep the known peers when a list is empty, or nothing in it can be read', async () => {
       const source = idle()
       const { sources, sets, log } = setUp([source.discovery], { isManual: true })
       await sources.start()
@@ -243,7 +243,7 @@ describe('the sources of a node', () => {
       expect(log.errors.length).to.be.within(2, 3)
     })
 
-    it('keep who is known when a part of a list cannot be read', async () => {
+    it('keep the known peers when a part of a list cannot be read', async () => {
       const source = idle()
       const { sources, sets } = setUp([source.discovery], { isManual: true })
       await sources.start()
@@ -269,7 +269,7 @@ describe('the sources of a node', () => {
       await Promise.all(all)
     })
 
-    it('go on when a peer cannot be reached: it is said once, and again when it is over', async () => {
+    it('go on when a peer cannot be reached: it is logged once, and again when it is over', async () => {
       const source = idle()
       let isAway = true
       const { sources, log } = setUp([source.discovery], { isManual: true, replace: () => { if (isAway) throw new AggregateError([new Error('refused')], '1 of 2 peers could not be added') } })

@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { Awareness } from '../../../../src/cluster/membership/awareness.js'
 
 describe('the local health multiplier', () => {
-  it('is 1 when all is well, one more with each bad sign, one less with each answer', () => {
+  it('is 1 when the node is healthy, one more with each bad sign, one less with each answer', () => {
     const health = new Awareness()
     const seen = [health.multiplier]
     for (const sign of ['worse', 'worse', 'better', 'worse'] as const) {
@@ -13,7 +13,7 @@ describe('the local health multiplier', () => {
     expect(seen).to.deep.equal([1, 2, 3, 2, 3])
   })
 
-  it('is 9 at the most, however many bad signs there are', () => {
+  it('is 9 at most, however many bad signs there are', () => {
     const health = new Awareness()
     for (let i = 0; i < 50; i++) health.worse()
     expect(health.multiplier).to.equal(9)

@@ -19,7 +19,7 @@ function start (outcome: 'connected' | 'refused'): { clock: FakeClock, candidate
   return { clock, candidates, calls }
 }
 
-describe('a peer that is known by hearsay', () => {
+describe('a candidate', () => {
   it('is dialled once, asked for its table unless it sends that by itself, and then forgotten', async () => {
     const { clock, candidates, calls } = start('connected')
     for (const id of ['quiet', 'quiet', 'speaks']) candidates.add(alive(id))

@@ -21,11 +21,11 @@ for (const seed of SEEDS) {
     it('joins with half of the gossip and of the pings lost', async () => {
       const net = new Scenario({ seed, loss: 0.5 })
       for (let i = 0; i < 8; i++) net.start()
-      // not as each is: who is suspected for nothing contradicts all the time, and the others hear of it a moment later
+      // not as each is: who is suspected for nothing refutes all the time, and the others hear of it a moment later
       await net.until(() => allSee(net.members, net.members), 60_000, 'all see all')
     })
 
-    it('drops who leaves, everywhere and at once, and says that it left', async () => {
+    it('drops a member that leaves, everywhere and at once, and says that it left', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(6)
       const [leaving] = nodes.splice(2, 1) as [SimProcess]
@@ -36,7 +36,7 @@ for (const seed of SEEDS) {
       expect(allSee(nodes, nodes)).to.equal(true)
     })
 
-    it('drops whose process crashes within two seconds, everywhere', async () => {
+    it('drops a member whose process crashes within two seconds, everywhere', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(6)
       const [crashed] = nodes.splice(3, 1) as [SimProcess]
@@ -47,7 +47,7 @@ for (const seed of SEEDS) {
       expect(allSee(nodes, nodes)).to.equal(true)
     })
 
-    it('drops who falls silent, when it has had its time and not before', async () => {
+    it('drops a member that falls silent, when it has had its time and not before', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(6)
       const [frozen] = nodes.splice(3, 1) as [SimProcess]
@@ -65,7 +65,7 @@ for (const seed of SEEDS) {
       await net.until(() => allSee(nodes, nodes), 2_000, 'the others see each other')
     })
 
-    it('takes a false death back: who is declared dead says otherwise, and stays', async () => {
+    it('takes a false death back: a member that is declared dead refutes it, and stays', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(5)
       const [liar, victim] = nodes as [SimProcess, SimProcess]
@@ -87,7 +87,7 @@ for (const seed of SEEDS) {
       })
     }
 
-    it('knows a quick restart under the same id and address with another name and weight', async () => {
+    it('knows a fast restart under the same id and address with another name and weight', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(4)
       const crashed = nodes[1] as SimProcess
@@ -116,7 +116,7 @@ for (const seed of SEEDS) {
       expect(await net.until(() => net.isOneView(), 90_000, 'all see all'), 'virtual ms to heal').to.be.lessThan(60_000)
     })
 
-    it('is one again although two members gave each other up before they had met', async () => {
+    it('is one again although two members declared each other dead before they had met', async () => {
       const net = new Scenario({ seed })
       const { weathers } = net.network
       const first = net.start()
@@ -135,7 +135,7 @@ for (const seed of SEEDS) {
       await net.until(() => net.isOneView(), 90_000, 'all see all again')
     })
 
-    it('is quiet when nothing happens: no news, no new incarnations', async () => {
+    it('is quiet when nothing happens: no gossip, no new incarnations', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(6)
       const counts = (): number[] => [net.network.published, ...nodes.map(node => net.changes(node).length)]

@@ -5,7 +5,7 @@ import { isPresent } from '../../../../src/cluster/membership/member-record.js'
 import { FakeClock, settled } from '../../../support/fake-clock.js'
 import { alive, dead } from '../../../support/records.js'
 import { seeded } from '../../../support/seeds.js'
-import type { Hearsay } from '../../../../src/cluster/membership/context.js'
+import type { IndirectReport } from '../../../../src/cluster/membership/context.js'
 import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
 
 type Outcome = 'connected' | 'refused' | 'failed'
@@ -19,13 +19,13 @@ interface Started {
   said: string[]
   outcome: { next: Outcome | Promise<Outcome> }
   /** What the others say of a member that could not be reached. */
-  hearsay: { now: Hearsay }
+  report: { now: IndirectReport }
 }
 
 function start (): Started {
   const clock = new FakeClock()
-  const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, hearsay: { now: 'silent' } }
-  const { members, connected, dialled, said, outcome, hearsay } = started
+  const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, report: { now: 'silent' } }
+  const { members, connected, dialled, said, outcome, report } = started
   const connector = new Connector({
     isMember: id => isPresent(members.get(id)),
     onDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) },
@@ -38,7 +38,7 @@ function start (): Started {
         return how
       },
       isConnected: id => connected.has(id),
-      unreached: async () => hearsay.now
+      unreached: async () => report.now
     })
   })
   for (const id of ['a', 'z', ...Array.from({ length: 20 }, (_, i) => `x${i}`)]) members.set(id, alive(id))
@@ -55,7 +55,7 @@ describe('connections to new members', () => {
     expect(dialled).to.deep.equal([['x3', 0]])
   })
 
-  it('that are refused are a death; those that fail a doubt, and are tried again for as long as nobody gives the member up', async () => {
+  it('that are refused are a death; those that fail a doubt, and are tried again for as long as nobody declares the member dead', async () => {
     const { clock, connector, dialled, outcome, said, members } = start()
     outcome.next = 'refused'
     connector.connect('x1')
@@ -92,7 +92,7 @@ describe('a connection that was lost', () => {
     expect(dialled).to.deep.equal([['a', 0]])
   })
 
-  it('is tried again every quarter of a second until the member is given up', async () => {
+  it('is tried again every quarter of a second until the member is declared dead', async () => {
     const { clock, connector, dialled, outcome, members, said } = start()
     outcome.next = 'failed'
     connector.reconnect('a')
@@ -110,7 +110,7 @@ describe('a connection that was lost', () => {
     expect(dialled).to.have.length(9)
   })
 
-  it('says nothing of a member that is connected, or given up, when the dial ends', async () => {
+  it('says nothing of a member that is connected, or declared dead, when the dial ends', async () => {
     for (const end of ['connected', 'dead', 'stopped'] as const) {
       for (const how of ['refused', 'failed'] as const) {
         const { clock, connector, outcome, members, connected, said } = start()
@@ -139,14 +139,14 @@ describe('a connection that was lost', () => {
 
 describe('a member whose host refuses, and that others hear', () => {
   it('is not dead, and is tried again every few seconds: a firewall may be between the two', async () => {
-    const { clock, connector, dialled, said, outcome, hearsay } = start()
+    const { clock, connector, dialled, said, outcome, report } = start()
     outcome.next = 'refused'
-    hearsay.now = 'heard'
+    report.now = 'heard'
     connector.reconnect('a')
     await clock.advance(30_000)
     expect([...new Set(said)]).to.deep.equal(['unreachable a'])
     expect(dialled.length).to.be.within(4, 12)
-    hearsay.now = 'silent'
+    report.now = 'silent'
     await clock.advance(10_000)
     expect(said).to.include('dead a')
   })

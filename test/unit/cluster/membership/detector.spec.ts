@@ -140,7 +140,7 @@ describe('a probe', () => {
     expect([heard, silent, detector.awareness.multiplier]).to.deep.equal([[], ['x'], 1])
   })
 
-  it('worsens the health of a node that hears none of those it asked, and betters it where one answers: others may be gone together', async () => {
+  it('worsens the health of a node that hears none of those it asked, and improves it where one answers: others may be gone together', async () => {
     for (const [helpers, multiplier] of [[['unheard', 'unheard', 'unheard'], 3], [['silent', 'unheard', 'unheard'], 1], [['silent', 'silent', 'silent'], 1]] as const) {
       const started = start(['x', 'a', 'b', 'c'])
       started.behaviour.set('x', 'silent')
@@ -175,7 +175,7 @@ describe('a probe', () => {
     expect(detector.awake.now()).to.equal(TIMEOUT)
   })
 
-  it('has as many times its time as this node is unwell', async () => {
+  it('has as many times its time as this node is unhealthy', async () => {
     const { clock, detector, silent, behaviour } = start(['x'])
     behaviour.set('x', 'silent')
     detector.awareness.worse()
@@ -187,7 +187,7 @@ describe('a probe', () => {
     expect(silent).to.deep.equal(['x'])
   })
 
-  it('that is answered betters the health of a node', async () => {
+  it('that is answered improves the health of a node', async () => {
     const { detector } = start(['x'])
     detector.awareness.worse()
     void detector.probe('x')
@@ -207,14 +207,14 @@ describe('the failure detector', () => {
     for (let round = 0; round + 3 <= pinged.length; round += 3) expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
   })
 
-  it('goes on with its periods when there is nobody to probe', async () => {
+  it('goes on with its periods when there list nobody to probe', async () => {
     const { clock, detector, periods } = start([])
     detector.start()
     await clock.advance(PERIOD * 20)
     expect(periods()).to.be.within(18, 23)
   })
 
-  it('probes less often while this node is unwell, and has its periods all the same', async () => {
+  it('probes less often while this node is unhealthy, and has its periods all the same', async () => {
     // nobody whom it could ask: its health stays as it is
     const { clock, detector, pinged, periods, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })
     for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) behaviour.set(id, 'silent')

@@ -52,7 +52,7 @@ function dropped (honest: readonly VirtualNode[]): string[] {
 
 for (const seed of SEEDS) {
   describe(`${seed === SEEDS[0] ? '' : '[long] '}a member that lies, seed ${seed}`, () => {
-    it('cannot have a member declared dead that is well, with or without suspecting it before, by news or tables', async () => {
+    it('cannot have a member declared dead that is healthy, with or without suspecting it before, by gossip or tables', async () => {
       const { net, honest, publish, send } = await start(seed)
       for (const states of [['dead'], ['suspect', 'dead']] as const) {
         for (const victim of honest) {

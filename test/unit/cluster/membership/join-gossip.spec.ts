@@ -19,12 +19,12 @@ describe('a member that keeps hearing of new members', () => {
     return told
   }
 
-  it('tells of itself each second among few, and less often among many, but once more after the last', async () => {
+  it('announces itself each second among few, and less often among many, but once more after the last', async () => {
     expect(await toldAt(8)).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
     expect(await toldAt(58)).to.deep.equal([1, 22])
   })
 
-  it('tells news of its own after a second, also among many', async () => {
+  it('announces a change of its own after a second, also among many', async () => {
     expect(await toldAt(58, 3_000)).to.deep.equal([1, 4, 25])
   })
 

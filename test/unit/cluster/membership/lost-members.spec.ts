@@ -13,7 +13,7 @@ function lose ({ membership, connected, outcome, silent }: OneMembership, next: 
 }
 
 describe('a member whose connection is lost', () => {
-  it('is redialled at once: refused is dead, and the others are told', async () => {
+  it('is redialled at once: refused is dead, and the others are notified', async () => {
     const node = await startWith(['x'])
     lose(node, 'refused')
     await settled()
@@ -22,7 +22,7 @@ describe('a member whose connection is lost', () => {
     expect(node.published).to.deep.equal([dead('x')])
   })
 
-  it('is not told of when somebody else has done so', async () => {
+  it('is not gossiped as dead when another member has done that', async () => {
     const node = await startWith(['x', 'y'])
     lose(node, 'refused')
     await settled()
@@ -31,7 +31,7 @@ describe('a member whose connection is lost', () => {
     expect([node.changes, node.published]).to.deep.equal([['fail x'], []])
   })
 
-  it('is told of although a stranger, or old news, says that it is dead', async () => {
+  it('is gossiped as dead although a non-member, or old gossip, says that it is dead', async () => {
     for (const author of ['stranger', 'y']) {
       const node = await startWith(['x', 'y'])
       node.membership.hear('x', alive('x', 2))
@@ -54,14 +54,14 @@ describe('a member whose connection is lost', () => {
     expect(node.published.at(-1)).to.deep.equal(dead('x'))
   })
 
-  it('is not given up when others reach it although this node cannot', async () => {
+  it('is not declared dead when others reach it although this node cannot', async () => {
     const node = await startWith(['x', 'y', 'z'])
     lose(node, 'failed', false)
     await node.clock.advance(60_000)
     expect(node.changes).to.deep.equal([])
   })
 
-  it('is not given up when it has dialled while our own dial was under way, to where it is no more', async () => {
+  it('is not declared dead when it has dialled while our own dial was in flight, to where it is no more', async () => {
     const node = await startWith(['x'])
     lose(node, 'refused', false)
     node.connected.add('x')
@@ -100,7 +100,7 @@ describe('a member whose connection is lost', () => {
 })
 
 describe('a member that is silent on an open connection', () => {
-  it('is suspected, and dead after its time; the others are told of both', async () => {
+  it('is suspected, and dead after its time; the others are notified of both', async () => {
     const node = await startWith(['x', 'y', 'z'])
     node.silent.add('x')
     await node.clock.advance(1_500)
@@ -120,13 +120,13 @@ describe('a member that is silent on an open connection', () => {
       while (!node.changes.includes('fail x')) await node.clock.advance(25)
       return node.clock.now() - since
     }
-    // the last probe may be one that was under way
+    // the last probe may be one that was in flight
     expect(await tookWith([])).to.be.within(5_400, 6_300)
     expect(await tookWith(['a', 'a', 'a', 'a'])).to.be.within(4_400, 5_100)
     expect(await tookWith(['a', 'b', 'c'])).to.be.within(3_000, 3_700)
   })
 
-  it('is told, when it answers again, so that it contradicts', async () => {
+  it('is sent a table, when it answers again, so that it refutes', async () => {
     const node = await startWith(['x', 'y'])
     node.silent.add('x')
     await node.clock.advance(1_500)

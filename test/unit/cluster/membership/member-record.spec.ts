@@ -20,7 +20,7 @@ const record: fc.Arbitrary<MemberRecord> = fc.record({
 const honest = record.map((of): MemberRecord => ({ ...of, name: `${of.id}${of.incarnation}` }))
 const alive = (id: string, incarnation = 0): MemberRecord => ({ id, name: id, weight: 1, state: 'alive', incarnation, since: 0, addresses: ['/ip4/127.0.0.1/tcp/1'] })
 
-describe('news about a member', () => {
+describe('a record of a member', () => {
   it('is ordered strictly: nothing replaces itself, no two replace each other, and order is passed on', () => {
     fc.assert(fc.property(record, record, record, (a, b, c) => {
       expect(supersedes(a, a)).to.equal(false)
@@ -75,7 +75,7 @@ describe('a record from the network', () => {
     for (const wrong of [5, null, {}, 'x'.repeat(9_000)]) expect(parseRecord({ ...good, app: wrong, groups: wrong, zone: wrong, machine: wrong })).to.deep.equal(alive('a'))
   })
 
-  it('travels as JSON; bytes that are none, too many, or of no peer are refused', () => {
+  it('travels as JSON; malformed bytes, too many, or of no peer are refused', () => {
     const good = alive('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', 7)
     expect(decodeRecord(encodeRecord(good))).to.deep.equal(good)
     expect(decodeRecord(encodeRecord(alive('nobody')))).to.equal(undefined)
@@ -116,7 +116,7 @@ describe('the member table', () => {
     }), { numRuns: 500 })
   })
 
-  it('does not depend on the order either as to who is present, strangers included', () => {
+  it('does not depend on the order either as to who is present, unknown members included', () => {
     fc.assert(fc.property(fc.array(honest, { maxLength: 6 }), fc.infiniteStream(fc.nat()), (records, order) => {
       const shuffled = records.map(one => ({ one, at: order.next().value as number })).sort((x, y) => x.at - y.at).map(({ one }) => one)
       expect(sorted(tableOf(records).present())).to.deep.equal(sorted(tableOf(shuffled).present()))
@@ -157,7 +157,7 @@ describe('the member table', () => {
     expect([table.get('m7'), table.get('m3')?.state, table.all().length]).to.deep.equal([undefined, 'dead', MAX_MEMBERS])
   })
 
-  it('remembers the dead long enough for late news, and then forgets them', () => {
+  it('remembers the dead long enough for late gossip, and then forgets them', () => {
     const table = tableOf([alive('a'), { ...alive('a'), state: 'dead' }])
     table.reap(TOMBSTONE_TTL)
     expect(table.merge(alive('a'), TOMBSTONE_TTL)).to.equal(false)

@@ -66,7 +66,7 @@ function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberR
 
 const { suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
 
-describe('the word of a member on itself, known here as', () => {
+describe('a record from the member itself, known here as', () => {
   check([
     [undefined, alive('x'), 'alive 0', 'join'], [undefined, left('x'), 'left 0', undefined],
     [alive('x'), alive('x'), 'alive 0', undefined], [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), left('x'), 'left 0', 'leave'], [alive('x', 2), alive('x', 1), 'alive 2', undefined],
@@ -87,7 +87,7 @@ describe('the table of another member, of one that is known here as', () => {
     [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
   ], (states, told) => { states.applyRelayed('a', told) })
 
-  it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it is looked up', async () => {
+  it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it becomes a candidate', async () => {
     for (const [known, told] of [[undefined, alive('x')], [undefined, suspect('x', 7)], [dead('x'), alive('x', 1)], [left('x'), suspect('x', 1)]] as const) {
       const { states, clock, x, changes, introduced } = start(known)
       await clock.advance(SPONSORED_FOR)
@@ -132,8 +132,8 @@ describe('the table of another member, of one that is known here as', () => {
   })
 })
 
-describe('who is looked up', () => {
-  it('needs not be any more when it says that it is there, or that it leaves', () => {
+describe('a candidate', () => {
+  it('is dropped when it says that it is there, or that it leaves', () => {
     for (const told of [alive('x'), left('x')]) {
       const { states, settled } = start()
       settled.length = 0
@@ -143,7 +143,7 @@ describe('who is looked up', () => {
   })
 })
 
-describe('an accusation in the news, of one that is known here as', () => {
+describe('an accusation in gossip, of one that is known here as', () => {
   check([
     [undefined, suspect('x'), 'unknown', undefined], [undefined, dead('x'), 'unknown', undefined],
     [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x', 1), suspect('x'), 'alive 1', undefined],
@@ -152,14 +152,14 @@ describe('an accusation in the news, of one that is known here as', () => {
     [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
   ], (states, told) => { states.applyAccusation('a', told) })
 
-  it('dead makes for a look whether it is there', async () => {
+  it('dead causes a probe', async () => {
     const { states, clock, x, changes, introduced } = start(dead('x', 1))
     await clock.advance(SPONSORED_FOR)
     for (const incarnation of [0, 1, 2]) states.applyAccusation('a', suspect('x', incarnation))
     expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x']])
   })
 
-  it('anything is not believed from a stranger, or from one that is gone', () => {
+  it('anything is not believed from a non-member, or from one that is gone', () => {
     for (const gone of [undefined, left('x'), dead('x')]) {
       const { states, changes, probed } = start(gone)
       for (const news of [suspect('b'), dead('b')]) states.applyAccusation('x', news)
@@ -168,8 +168,8 @@ describe('an accusation in the news, of one that is known here as', () => {
   })
 })
 
-describe('a death that was told', () => {
-  it('makes for a probe, and is believed when that finds nobody', () => {
+describe('a reported death', () => {
+  it('causes a probe, and is believed when that finds nobody', () => {
     const { states, probed, x, changes, published } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     expect(probed).to.deep.equal(['x'])
@@ -187,7 +187,7 @@ describe('a death that was told', () => {
     expect(states.answered('x')).to.equal(true)
   })
 
-  it('that is no news any more when the probe has found nobody does not keep the member', async () => {
+  it('that is outdated when the probe has found nobody does not keep the member', async () => {
     const { clock, states, x } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyAccusation('b', suspect('x', 1))
@@ -199,7 +199,7 @@ describe('a death that was told', () => {
     expect(x()).to.equal('dead 1')
   })
 
-  it('is forgotten when the member contradicts, and of no interest when it has done so before', () => {
+  it('is forgotten when the member refutes, and of no interest when it has done so before', () => {
     const { states, x, probed } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyOwn(alive('x', 1))
@@ -239,7 +239,7 @@ describe('a member that nobody hears', () => {
     expect(probed).to.deep.equal(['x'])
   })
 
-  it('has its whole time again once it has contradicted', async () => {
+  it('has its whole time again once it has refuted', async () => {
     const { clock, states, x, probed } = start(alive('x'))
     states.silent('x')
     await clock.advance(SUSPICION_MAX - 200)
@@ -250,7 +250,7 @@ describe('a member that nobody hears', () => {
     expect([x(), probed]).to.deep.equal(['suspect 1', []])
   })
 
-  it('and answers after all, has its whole time again, to contradict, and is told of it', async () => {
+  it('and answers after all, has its whole time again, to refute, and is told of it', async () => {
     const { clock, states, x, probed } = start(alive('x'))
     states.silent('x')
     await clock.advance(SUSPICION_MAX)
@@ -285,7 +285,7 @@ describe('a member that nobody hears', () => {
     expect(published).to.deep.equal([])
   })
 
-  it('is nobody who is not known, or dead', () => {
+  it('list nobody who is not known, or dead', () => {
     for (const known of [undefined, dead('x'), left('x')]) {
       const { states, changes, published } = start(known)
       states.silent('x')

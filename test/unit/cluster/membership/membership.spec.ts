@@ -6,7 +6,7 @@ import { alive, dead, left, suspect } from '../../../support/records.js'
 import { TIMINGS } from '../../../../src/cluster/membership/timings.js'
 
 describe('what a member says of itself', () => {
-  it('contradicts whoever says that it is dead, suspect or gone, with a higher incarnation, by table or news', () => {
+  it('refutes whoever says that it is dead, suspect or gone, with a higher incarnation, by table or gossip', () => {
     for (const record of [dead('m', 4), left('m', 4), suspect('m', 4)]) {
       for (const how of ['learn', 'hear'] as const) {
         if (how === 'hear' && record.state === 'left') continue
@@ -21,7 +21,7 @@ describe('what a member says of itself', () => {
     }
   })
 
-  it('contradicts a member that holds it for dead and is dead here: so the halves of a partition find together', () => {
+  it('refutes a member that holds it for dead and is dead here: so the halves of a partition find together', () => {
     const { membership, published } = start()
     membership.learn('x', [alive('x'), alive('y')])
     membership.learn('y', [alive('y'), dead('x')])
@@ -37,13 +37,13 @@ describe('what a member says of itself', () => {
     expect([published.length, membership.self.incarnation]).to.deep.equal([0, 1])
   })
 
-  it('contradicts what its previous life said, at the same incarnation', () => {
+  it('refutes what its previous process announced, at the same incarnation', () => {
     const { membership } = start()
     membership.learn('x', [alive('x'), { ...alive('m'), name: 'old' }])
     expect(membership.self).to.include({ name: 'm', incarnation: 1 })
   })
 
-  it('says when it was taken for dead, and not when it was suspected, or in an earlier life', () => {
+  it('says when it was taken for dead, and not when it was suspected, or in an earlier process', () => {
     const { membership, changes } = start()
     changes.length = 0
     membership.hear('x', suspect('m', 4))
@@ -67,7 +67,7 @@ describe('what a member says of itself', () => {
     expect(await rate()).to.be.within(9, 11)
   })
 
-  it('contradicts at once, and what is said soon after a moment later, all in one', async () => {
+  it('refutes at once, and what is said soon after a moment later, all in one', async () => {
     const { membership, published, clock } = await startWith(['x'])
     for (let i = 0; i < 50; i++) membership.hear('x', suspect('m', i))
     expect(published.map(({ incarnation }) => incarnation)).to.deep.equal([1])
@@ -78,7 +78,7 @@ describe('what a member says of itself', () => {
     expect(published.map(({ incarnation }) => incarnation)).to.deep.equal([1, 50, 51])
   })
 
-  it('is sent first, and then what is known of those who have spoken to it, and of nobody else', async () => {
+  it('is sent first, and then the known state of those who have spoken to it, and of nobody else', async () => {
     const { membership, clock, connected } = start()
     membership.learn('z', [alive('z'), alive('told')])
     membership.learn('a', [alive('a')])
@@ -102,7 +102,7 @@ describe('what a member says of itself', () => {
   })
 })
 
-describe('the life of a member', () => {
+describe('the lifecycle of a member', () => {
   it('does nothing before start and after stop, and leaves no timer', async () => {
     const idle = start({ isStarted: false })
     const stopped = start()
@@ -121,7 +121,7 @@ describe('the life of a member', () => {
     }
   })
 
-  it('ends with a goodbye, by news and to each connected member, and contradicts nobody any more', async () => {
+  it('ends by announcing that it leaves, by gossip and to each connected member, and refutes nobody any more', async () => {
     const { membership, published, exchanged, connected } = await startWith(['x', 'y'])
     connected.delete('y')
     await membership.leave()
@@ -130,7 +130,7 @@ describe('the life of a member', () => {
     expect(membership.self).to.deep.equal(left('m'))
   })
 
-  it('begins anew, and is announced, after a stop and a start', async () => {
+  it('starts again, and is announced, after a stop and a start', async () => {
     const { membership, clock, published } = start()
     membership.learn('x', [alive('x')])
     await membership.leave()

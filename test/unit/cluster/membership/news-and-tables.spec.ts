@@ -5,8 +5,8 @@ import { SPONSORED_FOR } from '../../../../src/cluster/membership/member-states.
 import { startMembership as start, startWith } from '../../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../../support/records.js'
 
-describe('news of this node', () => {
-  it('that is outdated is contradicted all the same: whoever spreads it has missed what was said since', async () => {
+describe('gossip about this node', () => {
+  it('that is outdated is refuted all the same: whoever spreads it has missed what was said since', async () => {
     const { membership, clock, published } = await startWith(['x', 'y'])
     membership.hear('x', suspect('m'))
     await clock.advance(1_000)
@@ -19,7 +19,7 @@ describe('news of this node', () => {
 })
 
 describe('the groups of this node', () => {
-  it('are told once for many that begin together, to connected members directly as well, and less and less often', async () => {
+  it('are announced once for many that begin together, to connected members directly as well, and less and less often', async () => {
     const { membership, clock, published, exchanged } = await startWith(['x', 'y'])
     await clock.advance(5_000)
     const tell = async (...groups: string[]): Promise<Array<string | undefined>> => {
@@ -43,7 +43,7 @@ describe('the groups of this node', () => {
 })
 
 describe('the groups of another member', () => {
-  it('are what it says itself, also when others, who may have left them out, were first with the same news', () => {
+  it('are what it says itself, also when others, who may have left them out, were first with the same record', () => {
     const { membership, changes } = start()
     membership.learn('x', [alive('x'), { ...alive('y', 1), groups: 'a lie' }])
     expect(membership.get('y')).to.deep.equal(alive('y', 1))
@@ -57,7 +57,7 @@ describe('the groups of another member', () => {
   })
 })
 
-describe('a member whose connection is lost without a word', () => {
+describe('a member whose connection is lost silently', () => {
   it('is connected to again, or found dead, when tables are compared', async () => {
     const { clock, connected, outcome, changes } = await startWith(['x', 'y'])
     connected.delete('x')
@@ -67,7 +67,7 @@ describe('a member whose connection is lost without a word', () => {
   })
 })
 
-describe('news of other members', () => {
+describe('gossip about other members', () => {
   it('is believed from nobody but the member itself when it says that one is alive, or leaves', () => {
     const { membership, changes } = start()
     membership.learn('x', [alive('x')])
@@ -82,7 +82,7 @@ describe('news of other members', () => {
     expect(changes).to.deep.equal(['join x', 'join y', 'update y', 'leave y'])
   })
 
-  it('of a death out of the blue is looked into: not believed while the dead answers, at once when it is silent', async () => {
+  it('of a death is verified: not believed while the dead answers, at once when it is silent', async () => {
     for (const isSilent of [false, true]) {
       const { membership, clock, silent, changes, pinged, exchanged } = await startWith(['x', 'y'])
       if (isSilent) silent.add('x')
@@ -90,12 +90,12 @@ describe('news of other members', () => {
       expect([changes, pinged.filter(id => id === 'x')]).to.deep.equal([[], ['x']])
       await clock.advance(1_000)
       expect(changes).to.deep.equal(isSilent ? ['fail x'] : [])
-      // and it is told, so that it contradicts
+      // and it is told, so that it refutes
       if (!isSilent) expect(exchanged).to.include('x')
     }
   })
 
-  it('of a death is looked into as well when the member is only suspected', async () => {
+  it('of a death is verified as well when the member is only suspected', async () => {
     const { membership, clock, changes } = await startWith(['x', 'y'])
     membership.hear('y', suspect('x'))
     membership.hear('y', dead('x'))
@@ -107,7 +107,7 @@ describe('news of other members', () => {
     expect(changes).to.deep.equal(['update x', 'update x'])
   })
 
-  it('that is a suspicion makes a suspect, which it stays until it contradicts, or is dead after its time', async () => {
+  it('that is a suspicion makes a suspect, which it stays until it refutes, or is dead after its time', async () => {
     for (const isSilent of [false, true]) {
       const { membership, clock, silent, connected, outcome, changes } = await startWith(['x', 'y'])
       if (isSilent) {
@@ -200,7 +200,7 @@ describe('a table', () => {
     expect(exchanged).to.have.length(1)
   })
 
-  it('that names strangers is followed by none of another member where the first one is gone', async () => {
+  it('that names candidates is followed by none of another member where the first one is gone', async () => {
     const { membership, exchanged, clock, connected, outcome } = await startWith(['first', 'x'])
     outcome.next = 'never'
     connected.delete('first')
@@ -209,7 +209,7 @@ describe('a table', () => {
     expect(exchanged).to.deep.equal([])
   })
 
-  it('of a new member that names nobody else is followed by no other one: a deploy would make three swaps of each', async () => {
+  it('of a new member that names nobody else is followed by no other one: a deploy would make three exchanges of each', async () => {
     const { membership, exchanged, clock, connected } = await startWith(['x'])
     connected.add('y')
     membership.learn('y', [alive('y'), alive('x')])
@@ -217,7 +217,7 @@ describe('a table', () => {
     expect(exchanged).to.deep.equal([])
   })
 
-  it('of new members is followed by news of this one, unless all have swapped tables with it', async () => {
+  it('of new members is followed by an announcement of this one, unless all have exchanged tables with it', async () => {
     const { membership, clock, published, outcome } = await startWith(['x'])
     for (const id of ['y', 'z']) membership.learn(id, [alive(id)])
     await clock.advance(3_000)
@@ -240,7 +240,7 @@ describe('a table', () => {
     }
   })
 
-  it('is swapped with a connected member at every interval', async () => {
+  it('is exchanged with a connected member at every interval', async () => {
     const { clock, exchanged, connected } = await startWith(['x', 'y'], { timing: { exchangeInterval: 1_000 } })
     await clock.advance(60_000)
     expect(exchanged.length).to.be.within(50, 70)

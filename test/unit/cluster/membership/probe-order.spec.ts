@@ -33,7 +33,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('has a new member at any place among those who are left', () => {
+  it('has a new member at any index among those who are left', () => {
     const places = new Set(Array.from({ length: 200 }, (_, i) => {
       const order = orderOf(names(4), seeded(i))
       order.add('new')
@@ -62,7 +62,7 @@ describe('the order of probes', () => {
       take(order, done)
       order.delete('m0')
       order.add('m0')
-      // its old place may still come in the round that is under way
+      // its old place may still come in the round that is in flight
       take(order, 2 * count)
       const [first, second] = [take(order, count), take(order, count)]
       expect(new Set([...first, ...second]).size).to.equal(count)
@@ -90,7 +90,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('is empty when there is nobody, or nobody eligible, and after a clear', () => {
+  it('is empty when there list nobody, or nobody eligible, and after a clear', () => {
     const order = orderOf([], seeded(1))
     expect(order.next(anybody)).to.equal(undefined)
     order.add('a')
@@ -101,7 +101,7 @@ describe('the order of probes', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`has a member after 1 round at the most 2, and half a round after the last time on average one, seed ${seed}`, () => {
+    it(`has a member after 1 round at most 2, and half a round after the last time on average one, seed ${seed}`, () => {
       const [count, rounds] = [20, 400]
       const seen = take(orderOf(names(count), seeded(seed)), count * rounds)
       const places = seen.flatMap((id, at) => id === 'm0' ? [at] : [])
@@ -110,7 +110,7 @@ describe('the order of probes', () => {
       expect(gaps.reduce((sum, gap) => sum + gap) / gaps.length / count, 'rounds between two probes of a member').to.be.within(0.97, 1.03)
     })
 
-    it(`is another one each round, in which every place is as likely, seed ${seed}`, () => {
+    it(`is another one each round, in which every index is as likely, seed ${seed}`, () => {
       const [count, rounds] = [5, 2_000]
       const order = orderOf(names(count), seeded(seed))
       const places = new Array<number>(count).fill(0)

@@ -31,7 +31,7 @@ function start (ids: string[], { isSlow = false, failsExchange = false, outcome 
   return started
 }
 
-describe('the dead', () => {
+describe('dead members', () => {
   it('are redialled one at a time, one per interval, each in its turn by chance', async () => {
     const { clock, dialled } = start(['a', 'b', 'c'])
     await clock.advance(300 * INTERVAL)
@@ -39,7 +39,7 @@ describe('the dead', () => {
     for (const id of ['a', 'b', 'c']) expect(dialled.filter(other => other === id).length).to.be.greaterThan(60)
   })
 
-  it('are not dialled while a dial to them is under way, and the others are meanwhile', async () => {
+  it('are not dialled while a dial to them is in flight, and the others are meanwhile', async () => {
     const { clock, dialled, finish } = start(['a', 'b'], { isSlow: true })
     await clock.advance(10 * INTERVAL)
     expect([...dialled].sort()).to.deep.equal(['a', 'b'])
@@ -48,7 +48,7 @@ describe('the dead', () => {
     expect([...dialled].sort()).to.deep.equal(['a', 'a', 'b'])
   })
 
-  it('are dialled less and less often where their host says that they are not there, and every eighth turn at the least', async () => {
+  it('are dialled less and less often where their host says that they are not there, and every eighth round at least', async () => {
     const { clock, dialled } = start(['a'], { outcome: 'refused' })
     await clock.advance(62 * INTERVAL)
     expect(dialled.length).to.be.within(8, 11)

@@ -62,7 +62,7 @@ describe('a suspicion', () => {
     expect(dueAt(suspicions, 10)).to.equal(3_000)
   })
 
-  it('runs from the first word on, whoever speaks later', () => {
+  it('runs from the first accusation on, whoever speaks later', () => {
     const suspicions = new Suspicions(TIMES)
     suspicions.begin('x', 0)
     suspicions.accuse('x', 'a', 4_900)
@@ -70,7 +70,7 @@ describe('a suspicion', () => {
     expect(dueAt(suspicions, 10)).to.equal(5_000)
   })
 
-  it('ends with a word of defence; the next one has its whole time, and its own accusers', () => {
+  it('ends with a refutation; the next one has its whole time, and its own accusers', () => {
     const suspicions = new Suspicions(TIMES)
     for (const accuser of ['a', 'b', 'c', 'd']) suspicions.accuse('x', accuser, 0)
     suspicions.end('x')

@@ -12,13 +12,13 @@ describe('the presets of the failure detector', () => {
   })
 
   for (const [preset, { probeTimeout, suspicionMin, suspicionMax }] of Object.entries(TIMINGS)) {
-    it(`of ${preset} give nobody up who was frozen for no longer than it takes to notice that oneself`, () => {
+    it(`of ${preset} declare nobody dead who was frozen for no longer than it takes to notice that oneself`, () => {
       expect(2 * probeTimeout + suspicionMin).to.be.at.least(MAX_STANDSTILL + 500)
       expect(suspicionMax).to.be.at.least(suspicionMin)
     })
   }
 
-  it('of lan give a frozen member up within 5 s as a rule', () => {
+  it('of lan declare a frozen member dead within 5 s as a rule', () => {
     const { probeInterval, probeTimeout, suspicionMin } = TIMINGS.lan
     expect(probeInterval * Math.E / (Math.E - 1) + 2 * probeTimeout + suspicionMin).to.be.within(3_500, 5_000)
   })
