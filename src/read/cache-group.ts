@@ -7,7 +7,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError } from '../api/errors.js'
 import { FallbackLease } from '../store/lease.js'
-import { STAND_IN_TTL } from '../util/constants.js'
+import { FALLBACK_TTL } from '../util/constants.js'
 import { Claimant } from './claimant.js'
 import { Claims } from './claims.js'
 import { Loads } from './loads.js'
@@ -108,7 +108,7 @@ export class CacheGroup<V> extends GroupState<V> implements InvalidatedGroup {
     const { name, peers, host } = this
     const owner = this.remoteOwner(key)
     if (owner === undefined) return
-    peers.network.peer(owner).fetch(name, key, 'look', { timeout: STAND_IN_TTL }).catch((err: unknown) => {
+    peers.network.peer(owner).fetch(name, key, 'look', { timeout: FALLBACK_TTL }).catch((err: unknown) => {
       if (err instanceof GroupNotFoundError) this.ring.lacksGroup(owner)
       else host.log('%s did not say whether it has group %s - %e', owner, name, err)
     })

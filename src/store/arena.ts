@@ -113,13 +113,6 @@ export class Arena {
 /** One piece of memory, as bytes and as words of 32 bits. */
 export interface Memory { readonly bytes: Uint8Array, readonly words: Uint32Array }
 
-export function memoryOf (bytes: Uint8Array): Memory {
-  const words = new Uint32Array((bytes.length + 3) >>> 2)
-  const copy = new Uint8Array(words.buffer)
-  copy.set(bytes)
-  return { bytes: copy, words }
-}
-
 /** Copies a value; both offsets must be word-aligned. Up to three bytes after the value may be copied too. */
 export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: number, length: number): void {
   to.set(from.words.subarray(at >>> 2, (at + length + 3) >>> 2), toAt >>> 2)

@@ -6,7 +6,7 @@
 // `now` comes from the caller, so that a batch reads the clock once.
 
 import { hash32 } from '../cluster/ring/hash-ring.js'
-import { MAX_PACKED_BYTES, MAX_STAND_INS, STAND_IN_TTL, UNSET_TTL } from '../util/constants.js'
+import { MAX_PACKED_BYTES, MAX_FALLBACKS, FALLBACK_TTL, UNSET_TTL } from '../util/constants.js'
 import { ValueDecoder } from './value-decoder.js'
 import {
   COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf
@@ -47,8 +47,8 @@ const POPULAR_WITHIN = 60
 /** A cache counts as full above this fraction of its limit. */
 const NEARLY_FULL = 0.9
 /** The limits of fallback values. A {@link FallbackLease} ends by itself, and the value may then be inherited. */
-const FOR_SILENT_OWNER = { maxItems: MAX_STAND_INS, ttl: STAND_IN_TTL }
-const FOR_DEAD_OWNER = { maxItems: MAX_STAND_INS, ttl: Infinity }
+const FOR_SILENT_OWNER = { maxItems: MAX_FALLBACKS, ttl: FALLBACK_TTL }
+const FOR_DEAD_OWNER = { maxItems: MAX_FALLBACKS, ttl: Infinity }
 
 export class GroupStore<V> {
   /** What the last successful {@link get} has found. */

@@ -7,7 +7,7 @@
 //   MovingLease       this member's own until the ring changed: wait for their new owner
 //   ReplicaLease      replicas, for when their owner dies
 
-import { LEASE, STAND_IN_TTL } from '../util/constants.js'
+import { LEASE, FALLBACK_TTL } from '../util/constants.js'
 
 /**
  * What happens to a value when its key gets another owner: it is kept under the given lease, becomes this member's own,
@@ -126,7 +126,7 @@ export class Lease {
  */
 export class FallbackLease extends Lease {
   constructor (owner: string, now: number) {
-    super(owner, now + STAND_IN_TTL)
+    super(owner, now + FALLBACK_TTL)
   }
 
   override fate (owner: string, { ring }: Change, now: number): Fate {

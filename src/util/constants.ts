@@ -27,7 +27,7 @@ export const DEFAULT_HOT_MAX_ITEMS = 2 ** 24
  */
 export const DEFAULT_HOT_TTL = 10 * 60_000
 /** Values per group that a member keeps after it loaded them because it could not ask their owners. */
-export const MAX_STAND_INS = 10_000
+export const MAX_FALLBACKS = 10_000
 /**
  * Members that a get asks, one after the other, before this process loads the value itself: the owner, its successor,
  * and, if the successor's host says that the process is gone, the next one. As many as are likely to die at once.
@@ -37,7 +37,7 @@ export const MAX_ASKED = 4
  * How long a member keeps a value that it loaded because the owner could not be asked. The ring has forgotten a dead
  * owner by then.
  */
-export const STAND_IN_TTL = 5_000
+export const FALLBACK_TTL = 5_000
 /** A loader that has not settled by then has failed: without a bound it would block its key for ever. */
 export const DEFAULT_LOAD_TIMEOUT = 30_000
 /** How long a goodbye may hold up a stop. */

@@ -5,7 +5,7 @@ import type { Incident } from './player.js'
 import type { Interval, Views } from './views.js'
 
 const SECOND = 1e9
-/** What was loaded in place of an owner is kept for five seconds (STAND_IN_TTL); one more until a load that began before has ended. */
+/** What was loaded in place of an owner is kept for five seconds (FALLBACK_TTL); one more until a load that began before has ended. */
 const CALM_AFTER = 6 * SECOND
 /** A process that could not run for so long, whatever kept it, may have lost its standing (MAX_STANDSTILL, less the half second between two looks at it). */
 const STANDSTILL = SECOND

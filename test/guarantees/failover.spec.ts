@@ -1,7 +1,7 @@
 // A get is answered although members are dead, silent, without the group, or disagree about the ring.
 
 import { expect } from 'chai'
-import { LEASE, MAX_ASKED, MAX_STANDSTILL, STAND_IN_TTL } from '../../src/util/constants.js'
+import { LEASE, MAX_ASKED, MAX_STANDSTILL, FALLBACK_TTL } from '../../src/util/constants.js'
 import { GroupNotFoundError, LoadError, PeerUnreachableError } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
@@ -22,7 +22,7 @@ describe('a get', () => {
       await cluster.kill('x')
       expect(await Promise.all([a, c, a, b].map(group => group.get(key)))).to.deep.equal(Array(4).fill(`${key} from b`))
       expect(b.stats()).to.include({ loads: 1, items: 0, hotItems: 1 })
-      await sleep(STAND_IN_TTL - 1)
+      await sleep(FALLBACK_TTL - 1)
       expect([await a.get(key), await b.get(key), cluster.loads.length]).to.deep.equal([`${key} from b`, `${key} from b`, 1])
       await sleep(1)
       expect(b.peek(key)).to.equal(undefined)
@@ -73,7 +73,7 @@ describe('a get', () => {
       await origin.finish()
       expect([await first, await second]).to.deep.equal(['v2', 'v2'])
       await cluster.member('a').removePeer(x)
-      await sleep(2 * STAND_IN_TTL)
+      await sleep(2 * FALLBACK_TTL)
       expect([a.peek(loaded), a.peek(loading)]).to.deep.equal(['v1', 'v2'])
     })
   })
@@ -206,7 +206,7 @@ describe('a get', () => {
         const groups = names.map(name => cluster.member(name).group<string>(askers.join(), name < 'v' ? { load: () => { loads.push(name); return 'value' } } : { ttl: Infinity }))
         return { groups, first: Promise.all(askers.map(asker => cluster.member(asker).group(askers.join()).get(key))) }
       })
-      await sleep(2 * STAND_IN_TTL)
+      await sleep(2 * FALLBACK_TTL)
       for (const { groups, first } of cases) {
         expect(new Set([...await first, ...await Promise.all(groups.map(group => group.get(key)))])).to.deep.equal(new Set(['value']))
       }

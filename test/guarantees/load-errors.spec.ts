@@ -1,7 +1,7 @@
 // What callers see when a loader throws or hangs.
 
 import { expect } from 'chai'
-import { STAND_IN_TTL } from '../../src/util/constants.js'
+import { FALLBACK_TTL } from '../../src/util/constants.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { ODD_THROWS, rejection } from '../support/thrown.js'
@@ -31,7 +31,7 @@ describe('a loader', () => {
   })
 
   it('that ran in place of the owner has its value kept for a few seconds, or for its ttl if that is shorter', async () => {
-    for (const [ttl, kept] of [[Infinity, STAND_IN_TTL], [100, 100]] as const) {
+    for (const [ttl, kept] of [[Infinity, FALLBACK_TTL], [100, 100]] as const) {
       const { a } = await cluster.group(name => name === 'b' ? { load: fail } : { ttl })
       await a.get(key)
       cluster.age(0.9 * kept - 1)

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { FallbackLease, Lease } from '../../../src/store/lease.js'
-import { LEASE, STAND_IN_TTL } from '../../../src/util/constants.js'
+import { LEASE, FALLBACK_TTL } from '../../../src/util/constants.js'
 import { content, cost, endless, hex, ring, start } from './store-fixture.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 
@@ -105,7 +105,7 @@ describe('when the ring changes, a store', () => {
   it('serves a fallback value for an owner that is dead for a while only, and does not inherit it after that', () => {
     const { store, clock, putFallback, owned, copy } = start()
     putFallback('k', content(), new FallbackLease('dead', clock.now()))
-    clock.jump(STAND_IN_TTL - 1)
+    clock.jump(FALLBACK_TTL - 1)
     expect(copy('k')).to.not.equal(undefined)
     clock.jump(1)
     store.reassign(ring(mine))
