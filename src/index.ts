@@ -109,8 +109,7 @@ export type { ClusterSecurity, ClusterSecurityInit }
  * @throws ListenError when it cannot listen (a port in use, an address of another host)
  */
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  const standalone = await outside(() => import('./api/standalone-node.js'))
-  return standalone.createGroupcache(options)
+  return outside(async () => (await import('./api/standalone-node.js')).createGroupcache(options))
 }
 
 /**

@@ -1,28 +1,22 @@
-// A member with a libp2p node of its own, which has the settings that a cache needs: over TCP, or over a transport that
-// the caller passes.
+// Builds the libp2p node of a standalone member, with the settings that a cache needs: over TCP, or over a transport
+// that the caller passes.
 
 import '../util/polyfills.js'
 import { identify } from '@libp2p/identify'
-import { InvalidParametersError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { InvalidParametersError } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
-import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
-import { listenErrorOf } from '../transport/error-texts.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
-import { GonePeers } from '../transport/gone-peers.js'
-import { leftoverTimers } from '../transport/leftover-timers.js'
-import { EventLoopHold } from '../transport/event-loop-hold.js'
-import { GroupcacheService } from './groupcache-service.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
 import { announcePublicAddresses } from '../transport/public-addresses.js'
 import { withOwnMeters } from '../transport/traffic-meters.js'
 import { newsTopicOf } from '../rpc/news-topic.js'
 import { secureCluster } from '../transport/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
+import { StandaloneService } from './standalone-service.js'
 import { functionOption, optionsObject, refuse } from './validation.js'
-import { outside } from '../util/outside.js'
 import { listenByDefault, parseAddress } from '../transport/addresses.js'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
@@ -34,7 +28,7 @@ import type {
   StandaloneGroupcache
 } from './types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
-import type { Libp2p, PeerId, PrivateKey, Startable } from '@libp2p/interface'
+import type { PrivateKey } from '@libp2p/interface'
 import type { Libp2pOptions } from 'libp2p'
 
 /**
@@ -45,10 +39,6 @@ const OWN_PORT = { exclusive: true } as object
 
 /** See index.ts. */
 export async function createGroupcache (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache> {
-  return outside(() => create(options))
-}
-
-async function create (options: GroupcacheOptions): Promise<StandaloneGroupcache> {
   const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject<GroupcacheOptions>(
     'options',
     options,
@@ -93,12 +83,6 @@ const INBOUND_CONNECTIONS_PER_SECOND = 1_000
 /** Streams that a peer opens before this side has finished its handshake; one more than this ends the connection. */
 const MAX_EARLY_STREAMS = 100
 
-/**
- * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:
- * on a busy machine, one longer timer would overtake them.
- */
-const QUEUE_TIMERS = 4
-
 /** The options that configure the libp2p node, and not the service. */
 type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: GroupcacheOptions[Name] | undefined }
 
@@ -119,21 +103,17 @@ export async function buildStandalone ({
   allow
 }: StandaloneInit): Promise<StandaloneService> {
   const settings = settingsOf(init)
-  const { connectionEncrypters, connectionGater, mayJoin } = await secureCluster({
-    cluster: settings.cluster,
-    secret,
-    allow
-  })
+  const { mayJoin, ...security } = await secureCluster({ cluster: settings.cluster, secret, allow })
   const topics = settings.membership === 'manual' ? [] : [newsTopicOf(settings.cluster)]
-  let cache: StandaloneService | undefined
+  // createLibp2p() calls each service factory, which sets it
+  let cache!: StandaloneService
   const node = await createLibp2p({
     start: false,
     addresses,
     ...(privateKey === undefined ? {} : { privateKey: privateKeyOption(privateKey) }),
     ...(metrics === undefined ? {} : { metrics: withOwnMeters(functionOption('metrics', metrics), isForRequests) }),
     transports: [transport],
-    connectionEncrypters,
-    connectionGater,
+    ...security,
     streamMuxers: [
       yamux({
         maxEarlyStreams: MAX_EARLY_STREAMS,
@@ -160,16 +140,14 @@ export async function buildStandalone ({
       }
     }
   })
-  // createLibp2p() has called each service factory, so `cache` is set
-  const made = cache as unknown as StandaloneService
-  made.libp2p = node
-  return made
+  cache.libp2p = node
+  return cache
 }
 
 /** Checks the key here, because libp2p would fail with a TypeError if given raw bytes. */
 function privateKeyOption (value: PrivateKey): PrivateKey {
   // the message does not show the value, which is meant to be secret
-  const { type, raw, publicKey, sign }: Partial<PrivateKey> = Object(value) as Partial<PrivateKey>
+  const { type, raw, publicKey, sign } = Object(value) as Partial<PrivateKey>
   const isKey =
     typeof type === 'string' &&
     raw instanceof Uint8Array &&
@@ -182,106 +160,4 @@ function privateKeyOption (value: PrivateKey): PrivateKey {
     )
   }
   return value
-}
-
-/**
- * A service with a libp2p node of its own. `start` and `stop` start and stop the node, which in turn starts and stops
- * {@link service}.
- */
-export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
-  // set right after the node was made; a node needs its services first
-  libp2p!: Libp2p
-  /**
-   * The object that libp2p starts and stops. It is separate because this class's own `start` and `stop` act on the
-   * whole node.
-   */
-  readonly service: Startable
-  readonly #parts: GroupcacheComponents
-  readonly #hold: EventLoopHold
-  #lastTurn = Promise.resolve()
-
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
-    super(components, init, mayJoin)
-    this.#parts = components
-    this.#hold = new EventLoopHold(components, () => this.isCalled)
-    const { peerStore, connectionManager, logger } = components
-    const isPresent = (peer: PeerId): boolean =>
-      this.members.some(member => member.peerId.equals(peer)) || connectionManager.getConnections(peer).length > 0
-    const gonePeers = new GonePeers({ peerStore, isPresent, clock: systemClock, logger })
-    const service = {
-      [Symbol.toStringTag]: this[Symbol.toStringTag],
-      [serviceCapabilities]: this[serviceCapabilities],
-      [serviceDependencies]: this[serviceDependencies],
-      beforeStart: () => { this.beforeStart() },
-      start: async () => {
-        gonePeers.start()
-        await super.start()
-      },
-      afterStart: () => this.afterStart(),
-      beforeStop: () => this.beforeStop(),
-      stop: async () => {
-        gonePeers.stop()
-        await super.stop()
-      }
-    }
-    this.service = service
-  }
-
-  override start (): Promise<void> {
-    return this.#inTurn(() => this.#startNode())
-  }
-
-  override stop (): Promise<void> {
-    return this.#inTurn(() => this.#stopNode())
-  }
-
-  /** Starts and stops take effect in the order of their calls, whether or not anybody waits for them. */
-  #inTurn (step: () => Promise<void>): Promise<void> {
-    const turn = this.#lastTurn.then(step)
-    // the caller gets the failure through `turn`; later steps still run
-    this.#lastTurn = turn.catch(() => {})
-    return turn
-  }
-
-  async #startNode (): Promise<void> {
-    if (this.libp2p.status !== 'stopped') return
-    try {
-      await this.libp2p.start()
-    } catch (err) {
-      throw listenErrorOf(err) ?? err
-    }
-  }
-
-  unref (): this {
-    this.#hold.unref()
-    return this
-  }
-
-  ref (): this {
-    this.#hold.ref()
-    return this
-  }
-
-  async #stopNode (): Promise<void> {
-    if (this.libp2p.status !== 'started') return
-    // keeps the process running until the node has left the cluster
-    this.#hold.ref()
-    const clearTimers = leftoverTimers(this.#parts)
-    await this.libp2p.stop()
-    clearTimers()
-    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
-    // node:timers/promises recurses forever in Next.js 16.1
-    for (let i = 0; i < QUEUE_TIMERS; i++) {
-      await new Promise<void>(nextRound)
-      await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
-    }
-  }
-
-  /**
-   * Ends as a killed process does: without notifying anyone, and with nothing handed over. For tests.
-   */
-  async kill (): Promise<void> {
-    await this.abandon()
-    await this.stop()
-  }
 }

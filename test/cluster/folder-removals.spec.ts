@@ -14,7 +14,7 @@ import { all, patch } from '../support/patch.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/api/standalone-node.js'
+import type { StandaloneService } from '../../src/api/standalone-service.js'
 
 describe('a value in a folder does not come back', () => {
   let folder: string

@@ -11,7 +11,7 @@ import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 import type { GroupcacheOptions } from '../../src/index.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
-import type { StandaloneService } from '../../src/api/standalone-node.js'
+import type { StandaloneService } from '../../src/api/standalone-service.js'
 
 const PEER_ID = /12D3KooW/
 

@@ -10,7 +10,7 @@ import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Group, GroupOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/api/standalone-node.js'
+import type { StandaloneService } from '../../src/api/standalone-service.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
 import type { GossipSub } from '@libp2p/gossipsub'
 

@@ -19,7 +19,7 @@ import { networkTransport } from '../../src/integrations/testing/transport.js'
 import { seeded } from './seeds.js'
 import { VirtualClock, eventually, sleep } from './virtual-time.js'
 import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/api/standalone-node.js'
+import type { StandaloneService } from '../../src/api/standalone-service.js'
 import type { MemoryHost, MemorySocket } from '../../src/integrations/testing/memory-socket.js'
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }

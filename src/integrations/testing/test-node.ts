@@ -1,6 +1,6 @@
 // One member of a test cluster: its cache, its host in the network, and how it ended.
 
-import type { StandaloneService } from '../../api/standalone-node.js'
+import type { StandaloneService } from '../../api/standalone-service.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { MemoryHost } from './memory-socket.js'
 

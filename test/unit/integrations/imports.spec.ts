@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-const ALLOWED = /^src\/(integrations\/|index\.js|api\/(types\/|errors|validation|standalone-node|stop-on-signals)|util\/|observability\/tracing)/
+const ALLOWED = /^src\/(integrations\/|index\.js|api\/(types\/|errors|validation|standalone-|stop-on-signals)|util\/|observability\/tracing)/
 
 describe('the integrations', () => {
   it('import internals only through internals.ts', () => {

@@ -1,0 +1,114 @@
+// A service with a libp2p node of its own. Its `start` and `stop` start and stop the node, which in turn starts and
+// stops the service.
+
+import { serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
+import { listenErrorOf } from '../transport/error-texts.js'
+import { GonePeers } from '../transport/gone-peers.js'
+import { leftoverTimers } from '../transport/leftover-timers.js'
+import { EventLoopHold } from '../transport/event-loop-hold.js'
+import { GroupcacheService } from './groupcache-service.js'
+import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from './types/groupcache.js'
+import type { Libp2p, PeerId, Startable } from '@libp2p/interface'
+
+/**
+ * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:
+ * on a busy machine, one longer timer would overtake them.
+ */
+const QUEUE_TIMERS = 4
+
+export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
+  // set right after the node was created; a node needs its services first
+  libp2p!: Libp2p
+  /**
+   * The object that libp2p starts and stops. It is separate because this class's own `start` and `stop` act on the
+   * whole node.
+   */
+  readonly service: Startable
+  readonly #components: GroupcacheComponents
+  readonly #hold: EventLoopHold
+  #lastTurn = Promise.resolve()
+
+  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
+    super(components, init, mayJoin)
+    this.#components = components
+    this.#hold = new EventLoopHold(components, () => this.isCalled)
+    const { peerStore, connectionManager, logger } = components
+    const isPresent = (peer: PeerId): boolean =>
+      this.members.some(member => member.peerId.equals(peer)) || connectionManager.getConnections(peer).length > 0
+    const gonePeers = new GonePeers({ peerStore, isPresent, clock: systemClock, logger })
+    const service = {
+      [Symbol.toStringTag]: this[Symbol.toStringTag],
+      [serviceCapabilities]: this[serviceCapabilities],
+      [serviceDependencies]: this[serviceDependencies],
+      beforeStart: () => { this.beforeStart() },
+      start: async () => {
+        gonePeers.start()
+        await super.start()
+      },
+      afterStart: () => this.afterStart(),
+      beforeStop: () => this.beforeStop(),
+      stop: async () => {
+        gonePeers.stop()
+        await super.stop()
+      }
+    }
+    this.service = service
+  }
+
+  override start (): Promise<void> {
+    return this.#inTurn(() => this.#startNode())
+  }
+
+  override stop (): Promise<void> {
+    return this.#inTurn(() => this.#stopNode())
+  }
+
+  /** Starts and stops take effect in the order of their calls, whether or not anybody waits for them. */
+  #inTurn (step: () => Promise<void>): Promise<void> {
+    const turn = this.#lastTurn.then(step)
+    // the caller gets the failure through `turn`; later steps still run
+    this.#lastTurn = turn.catch(() => {})
+    return turn
+  }
+
+  async #startNode (): Promise<void> {
+    if (this.libp2p.status !== 'stopped') return
+    try {
+      await this.libp2p.start()
+    } catch (err) {
+      throw listenErrorOf(err) ?? err
+    }
+  }
+
+  unref (): this {
+    this.#hold.unref()
+    return this
+  }
+
+  ref (): this {
+    this.#hold.ref()
+    return this
+  }
+
+  async #stopNode (): Promise<void> {
+    if (this.libp2p.status !== 'started') return
+    // keeps the process running until the node has left the cluster
+    this.#hold.ref()
+    const clearTimers = leftoverTimers(this.#components)
+    await this.libp2p.stop()
+    clearTimers()
+    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
+    // node:timers/promises recurses forever in Next.js 16.1
+    for (let i = 0; i < QUEUE_TIMERS; i++) {
+      await new Promise<void>(nextRound)
+      await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
+    }
+  }
+
+  /** Ends as a killed process does: without notifying anyone, and with nothing handed over. For tests. */
+  async kill (): Promise<void> {
+    await this.abandon()
+    await this.stop()
+  }
+}
