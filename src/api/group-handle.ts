@@ -271,8 +271,8 @@ export class GroupHandle<V> implements Group<V> {
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
     this.#events.onMake?.()
-    const replacement = { group, key, bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
-    await this.#change({ group, kind: 'set', keys: [key] }, () => peers.removals.set(replacement, wait, options.signal))
+    const newValue = { group, key, bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
+    await this.#change({ group, kind: 'set', keys: [key] }, () => peers.removals.set(newValue, wait, options.signal))
   }
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {

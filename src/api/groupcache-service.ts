@@ -225,7 +225,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     checkOptions(options, ['signal'])
     const { view, coherence } = this.#cluster.core
     if (!view.isOpen) throw notStarted()
-    await this.#counted(traced(REMOVE, () => coherence.remove(removal, options.signal), { ...removal }))
+    await this.#counted(traced(REMOVE, () => coherence.remover.remove(removal, options.signal), { ...removal }))
   }
 
   /** Counts a call as pending until it settles; see {@link isCalled}. */

@@ -46,8 +46,11 @@ const PROBE_SHARE = 0.4
 /** The libp2p node that the member runs in, and the member's settings. */
 export interface ClusterInit
   extends
-  Omit<RosterInit, 'self' | 'isOther' | 'isStore'>,
-  Pick<RingCoreInit, 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'> {
+  Pick<RosterInit, 'onMember' | 'onRing' | 'onGroups' | 'mayJoin'>,
+  Pick<
+      RingCoreInit,
+      'clock' | 'groups' | 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'
+    > {
   components: GroupcacheComponents
   /** The options of the node; see api/settings.ts. */
   settings: {
@@ -140,7 +143,7 @@ export class Cluster {
       mayJoin: id => !this.#refused.has(id) && init.mayJoin?.(id) !== false,
       isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,
       probeTimeout: timing.probeTimeout * PROBE_SHARE,
-      takePlace:
+      takePosition:
         isManual || name !== undefined || weight === 0 || isStore
           ? undefined
           : place => this.#gossip?.take(place) ?? Promise.resolve(),
@@ -262,7 +265,7 @@ export class Cluster {
         ping: (id, timeout) => network.ping(id, timeout),
         pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
       },
-      onGivenUp: () => { this.core.givenUp() },
+      onGivenUp: () => { this.core.onDeclaredDead() },
       onChange: change => {
         roster.apply(change)
         // the connection is useless now, and would be mistaken for a live one if the member came back

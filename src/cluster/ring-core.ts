@@ -1,5 +1,5 @@
-// The core of a node, given its members and a way to reach them: the ring, requests, and the
-// coherence of what members hold. It is kept apart from the real network, so that it also runs in virtual time.
+// Connects the parts of a node that need only its members and a way to reach them: the ring, requests, removals and
+// transfers. It is kept apart from the real network, so that it also runs in virtual time.
 
 import { Coherence } from '../invalidation/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../api/errors.js'
@@ -15,7 +15,6 @@ import { Succession } from '../transfer/succession.js'
 import { Transfers } from '../transfer/transfers.js'
 import { LEASE } from '../util/constants.js'
 import type { Member } from '../api/types/group.js'
-import type { MemberRecord } from './membership/member-record.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { Probed } from '../rpc/messages/cluster.js'
@@ -26,6 +25,7 @@ import type { SuccessionInit } from '../transfer/succession.js'
 import type { View } from './view.js'
 import type { Membership } from './membership/membership.js'
 import type { Peers } from '../read/peers.js'
+import type { Clock } from '../util/clock.js'
 import type { CacheGroup } from '../read/cache-group.js'
 
 /**
@@ -35,7 +35,8 @@ import type { CacheGroup } from '../read/cache-group.js'
 const FORMER_PATIENCE = 200
 
 export interface RingCoreInit extends RosterInit {
-  self: MemberRecord
+  clock: Clock
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
   /** From 0 to 1, as Math.random. */
   random: () => number
   /** Milliseconds that a member has to answer when another one wants to know whether it does. */
@@ -51,8 +52,8 @@ export interface RingCoreInit extends RosterInit {
     NetworkInit,
     'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'
   >
-  /** See {@link SuccessionInit.take}. @default this node has its own place from the start */
-  takePlace?: SuccessionInit['take'] | undefined
+  /** See {@link SuccessionInit.take}. @default this node has its own ring position from the start */
+  takePosition?: SuccessionInit['take'] | undefined
   /** With manual membership there are no strangers, and no changes to announce. */
   membership: () => Pick<Membership, 'self' | 'all'> & Partial<Pick<Membership, 'get' | 'strangers' | 'take'>>
   onHandOver: (progress: HandOverProgress) => void
@@ -61,6 +62,8 @@ export interface RingCoreInit extends RosterInit {
 
 export class RingCore {
   readonly roster: Roster
+  readonly view: View
+  readonly coherence: Coherence
   readonly network: Network
   readonly transfers: Transfers
   readonly names: NameCheck
@@ -68,31 +71,18 @@ export class RingCore {
   readonly #init: RingCoreInit
   /** The ring of all members when its last change was reported. */
   #ring: View['ring']
-  readonly coherence: Coherence
 
   constructor (init: RingCoreInit) {
     this.#init = init
-    const {
-      self: { id: self },
-      clock,
-      random,
-      groups,
-      network: { log }
-    } = init
+    const { self: { id: self }, clock, random, groups, network: { log } } = init
     this.roster = new Roster({
       ...init,
-      mayLackPlace: init.takePlace !== undefined,
-      onMember: (kind, member, hasEnded) => {
-        this.#onMember(kind, member, hasEnded)
-      },
-      onRing: () => {
-        this.#onRing()
-      },
-      onGone: id => {
-        this.#onGone(id)
-      }
+      mayBeOffRing: init.self.weight === 0 || init.takePosition !== undefined,
+      onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) },
+      onRing: () => { this.#onRing() },
+      onGone: id => { this.#onGone(id) }
     })
-    const { view } = this.roster
+    const view = this.view = this.roster.view
     this.#ring = view.ring
     const answerers = new Answerers(request => {
       const group = this.#group(request.group)
@@ -139,10 +129,10 @@ export class RingCore {
     }, init.onHandOver)
     this.succession = new Succession({
       self: init.self,
-      isFlexible: init.takePlace !== undefined,
+      isFlexible: init.takePosition !== undefined,
       view,
       network: this.network,
-      take: init.takePlace ?? (async () => {}),
+      take: init.takePosition ?? (async () => {}),
       clock,
       log
     })
@@ -174,10 +164,6 @@ export class RingCore {
       })
   }
 
-  get view (): View {
-    return this.roster.view
-  }
-
   /**
    * This node begins a group, which is among `groups` already. It takes its keys over from members that have it, as one
    * that joins does.
@@ -197,7 +183,7 @@ export class RingCore {
       ring: view.ringOf(group),
       network,
       fence: coherence.fence,
-      removals: coherence,
+      removals: coherence.remover,
       openTransfer: group => new GroupTransfer(this.transfers, group)
     }
   }
@@ -243,37 +229,38 @@ export class RingCore {
     this.names.clear()
   }
 
+  /**
+   * Ends the streams of a lost member, which is notified of no removals from now on. If they stayed open: 1. it is cut
+   * off, and declared dead; 2. a key is removed; 3. it is back before anybody has noticed that a stream was dead.
+   *
+   * A member that leaves may be asked once more, because it loads what it was asked for. A get that waits for a member
+   * that was declared dead goes elsewhere.
+   *
+   * @param hasEnded - its process has ended, so gets need not wait until the others have declared it dead too
+   */
   #onMember (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void {
+    const peer = this.network.peer(member.peerId)
+    const { id } = peer
     this.names.check()
-    // a member that the user removed has not said goodbye, and goes on
-    this.network.peer(member.peerId).setLeaving(kind === 'leave' && !this.roster.isExcluded(member.peerId.toString()))
+    // a member that the user removed has not said goodbye, and keeps running
+    peer.setLeaving(kind === 'leave' && !this.roster.isExcluded(id))
     if (kind === 'join') {
-      this.coherence.onJoin(member.peerId.toString())
-      this.transfers.onJoin(member.peerId.toString())
-    } else this.#lose(member.peerId.toString(), hasEnded ? 'ended' : kind)
+      this.coherence.onJoin(id)
+      this.transfers.onJoin(id)
+    } else {
+      const reason = kind === 'fail' && !hasEnded
+        ? new PeerUnreachableError(id, 'it was declared dead')
+        : new ConnectionLostError('it left the ring')
+      if (hasEnded) peer.ended(reason)
+      else peer.endStreams(reason)
+      this.coherence.onLost(id)
+    }
     this.succession.membersChanged(kind)
     this.#init.onMember(kind, member)
   }
 
-  /**
-   * Ends the streams of a lost member, which is told of no removals from now on. If they stayed open: 1. it is taken
-   * for dead, being cut off; 2. a key is removed; 3. it is back, before anybody noticed that a stream was dead. A
-   * member that leaves may be asked once more, for it loads what it was asked for; a get that waits for a member that
-   * was given up goes elsewhere.
-   *
-   * @param how - if it has left, or its process has ended, gets need not wait until the other members have given it up,
-   * too
-   */
-  #lose (id: string, how: 'leave' | 'ended' | 'fail'): void {
-    const reason =
-      how === 'fail' ? new PeerUnreachableError(id, 'it was given up') : new ConnectionLostError('it left the ring')
-    if (how === 'ended') this.network.peer(id).ended(reason)
-    else this.network.peer(id).endStreams(reason)
-    this.coherence.onLost(id)
-  }
-
-  /** Others had taken this node for dead. */
-  givenUp (): void {
+  /** The others had declared this node dead. */
+  onDeclaredDead (): void {
     this.coherence.resync.onDeclaredDead()
     this.transfers.ringChanged(true)
   }
@@ -301,7 +288,7 @@ export class RingCore {
    */
   async #probe (id: string): Promise<Probed> {
     const { network: { dialler }, probeTimeout } = this.#init
-    if (this.view.get(id) !== undefined) return this.network.hears(id, probeTimeout)
+    if (this.view.has(id)) return this.network.hears(id, probeTimeout)
     if (!this.network.hasMet(id) || this.roster.isExcluded(id)) return 'gone'
     const heard = await this.network.hears(id, Math.min(probeTimeout, FORMER_PATIENCE))
     // a container's address vanishes with it, and refuses nothing

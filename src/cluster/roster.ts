@@ -1,21 +1,17 @@
-// Keeps this node's ring: the members that the membership reports, minus those that the user removed. Tells the groups
-// and the application when the ring changes.
+// Keeps this node's view up to date: the members that the membership reports, minus those that the user removed.
+// Reports each change of the members and of the ring.
 
 import { rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
 import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
-import type { Clock } from '../util/clock.js'
 import type { Member } from '../api/types/group.js'
-import type { OwnGroups } from './group-ring.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { MemberChange } from './membership/member-states.js'
-import type { CacheGroup } from '../read/cache-group.js'
+import type { ViewInit } from './view.js'
 
-export interface RosterInit extends OwnGroups {
+export interface RosterInit extends Omit<ViewInit, 'onGroupsChanged'> {
   self: MemberRecord
-  clock: Clock
-  groups: ReadonlyMap<string, CacheGroup<unknown>>
   /** @param hasEnded - see {@link MemberChange.hasEnded} */
   onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
   onRing: () => void
@@ -28,8 +24,6 @@ export interface RosterInit extends OwnGroups {
   onGroups?: (() => void) | undefined
   /** Whether a peer may be a member at all. @default everybody */
   mayJoin?: ((id: string) => boolean) | undefined
-  /** This node may be without a place on the ring for a while: see succession.ts. */
-  mayLackPlace?: boolean
 }
 
 /** More than anybody removes by hand. */
@@ -44,11 +38,7 @@ export class Roster {
 
   constructor (init: RosterInit) {
     this.#init = init
-    this.view = new View(init.self.id, {
-      ...init,
-      mayBeOffRing: init.self.weight === 0 || init.mayLackPlace === true,
-      onGroupsChanged: () => { this.#ringChanged() }
-    })
+    this.view = new View(init.self.id, { ...init, onGroupsChanged: () => { this.#ringChanged() } })
     this.view.put(init.self)
   }
 
@@ -76,7 +66,7 @@ export class Roster {
       return
     }
     if (this.isExcluded(record.id)) return
-    const isNew = this.view.get(record.id) === undefined
+    const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
     if (isNew) this.#init.onMember('join', put.member)
@@ -96,8 +86,8 @@ export class Roster {
   }
 
   /**
-   * Reports all changes of a tick at once: each report makes the groups scan their memory, and one member table may
-   * bring many changes.
+   * Reports all changes of a tick at once: one member table may bring many changes, and each report makes the groups
+   * reassign their values.
    */
   #ringChanged (): void {
     if (this.#isRingChanging) return

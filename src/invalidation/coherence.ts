@@ -1,7 +1,7 @@
 // Keeps the members' copies of each other's values coherent. This file connects the parts of the removal protocol to
 // each other, to the requests of peers, and to the changes of the ring. See docs/internals/removals.md.
 
-import { CATCH_UP, EXPIRE, FORGET, FORGET_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
+import { CATCH_UP, EXPIRE, INVALIDATE, INVALIDATE_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { CatchUp } from './catch-up.js'
@@ -13,7 +13,6 @@ import { Remover } from './remover.js'
 import { Resync } from './resync.js'
 import { SetGate } from './set-gate.js'
 import type { Answerers } from '../rpc/answerers.js'
-import type { Removal, Replacement } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 
@@ -60,23 +59,13 @@ export class Coherence {
     this.resync.stop()
   }
 
-  /** See {@link Remover.remove}. */
-  remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    return this.remover.remove(removal, signal)
-  }
-
-  /** See {@link Remover.set}. */
-  set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
-    return this.remover.set(replacement, wait, signal)
-  }
-
   /** Registers the handlers of removals, sets and catch-ups. */
   handleRequests (answerers: Answerers): void {
     const { coordinator } = this
     for (const kind of [REMOVE, EXPIRE]) {
       answerers.on(kind, (_peer, { ticket, removal, hop }) => coordinator.remove(ticket, removal, hop))
     }
-    for (const kind of [FORGET, FORGET_EXPIRED]) {
+    for (const kind of [INVALIDATE, INVALIDATE_EXPIRED]) {
       answerers.on(kind, (peer, announced) => coordinator.onNotified(peer, announced))
     }
     answerers

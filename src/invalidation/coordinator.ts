@@ -1,13 +1,14 @@
 // A member's part in removals: as the owner it notifies the others, as one of the others it invalidates its copy.
 //
-//   remover ── REMOVE ──► owner: 1. invalidates   2. FORGET ──► everybody else   3. all have acknowledged ──► DONE
+//   remover ── REMOVE ──► owner: 1. invalidates   2. INVALIDATE ──► everybody else   3. all have acknowledged ──► DONE
 //
 // The owner invalidates first: from then on it answers with values whose load began after the removal, so a member that
 // invalidates later cannot get the old value back. Members need not agree on the owner: before a member acknowledges,
 // it makes sure that the member which it would ask for the key is notified as well.
 //
-// A tag of every group is removed from all groups of a member in one step. In that same step the member sends FORGET
-// to all others, ahead of any GET that a later load sends. So no later load can build on a value that has the tag.
+// A tag of every group is removed from all groups of a member in one step. In that same step the member sends
+// INVALIDATE to all others, ahead of any GET that a later load sends. So no later load can build on a value that has
+// the tag.
 
 import { ConnectionLostError, GroupNotFoundError } from '../api/errors.js'
 import { SET, removing } from '../rpc/messages/invalidation.js'
@@ -16,7 +17,7 @@ import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'
 import { digestOf } from './notifier.js'
 import { Part } from './removal-log.js'
 import type { Setting } from '../rpc/messages/invalidation.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue, Ticket } from '../rpc/wire/removal.js'
 import type { Notifier } from './notifier.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
 import type { RemovalLog } from './removal-log.js'
@@ -87,10 +88,10 @@ export class Coordinator {
   }
 
   /** Like {@link remove}, and stores the new value. @throws GroupNotFoundError */
-  set ({ ticket, replacement, hop }: Setting): Promise<number> {
+  set ({ ticket, newValue, hop }: Setting): Promise<number> {
     const { view, network, groups } = this.#ports
-    const { group: name, key, tags } = replacement
-    const announced = { ticket, removal: removalOf(replacement) }
+    const { group: name, key, tags } = newValue
+    const announced = { ticket, removal: removalOf(newValue) }
     const part = this.#removals.partOf(ticket)
     // A set comes too late to be stored: 1. the value is on its way here, or this member is frozen; 2. another owner
     // stores it, and everybody invalidates the old value; 3. the key is removed; 4. the value arrives here. Without a
@@ -101,7 +102,7 @@ export class Coordinator {
     }
     const owner = view.ringOf(name).owner(key) ?? view.self
     if (hop === 'owner' && owner !== view.self) {
-      return network.peer(owner).call(SET, { ticket, replacement, hop: 'forwarded' }, PATIENTLY).then(() => 0)
+      return network.peer(owner).call(SET, { ticket, newValue, hop: 'forwarded' }, PATIENTLY).then(() => 0)
     }
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
@@ -113,7 +114,7 @@ export class Coordinator {
       this.#removals.touch(announced)
       group.invalidate(announced.removal)
     }
-    group.store(replacement)
+    group.store(newValue)
     this.#removals.setPart(ticket, Part.stored)
     const replicated = group.replicated(key)
     const notified = this.#notifyAll(announced)
@@ -268,7 +269,7 @@ export class Coordinator {
 }
 
 /** The removal of the value that a set replaces. */
-export function removalOf ({ group, key }: Replacement): Removal {
+export function removalOf ({ group, key }: NewValue): Removal {
   return { kind: 'keys', group, keys: [key] }
 }
 

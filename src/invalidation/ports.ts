@@ -1,7 +1,7 @@
 // What the removal protocol needs from the node: the ring, the network and the groups. Members are named by peer id.
 
 import type { Others } from '../rpc/port.js'
-import type { Removal, Replacement } from '../rpc/wire/removal.js'
+import type { Removal, NewValue } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 import type { Logger } from '@libp2p/interface'
 
@@ -48,7 +48,7 @@ export interface InvalidatedGroup {
   /** Whether the group has given values to other members, which may therefore have copies. */
   readonly hasAnswered: boolean
   /** Stores the new value of a set. `bytes` may be a view of a larger buffer. */
-  store (replacement: Replacement): void
+  store (newValue: NewValue): void
   /**
    * Resolves when a value stored in this tick has its replica, or the member for that replica is found silent;
    * undefined = there is nothing to wait for.

@@ -175,20 +175,6 @@ export class RemovalLog {
       tags.every(tag => areHeard('tag', group, tag) && areHeard('tag', EVERY_GROUP, tag))
   }
 
-  /** Returns the tickets that {@link isCurrent} looks at, the newest `most` for each name. */
-  concerning (group: string, key: string, tags: readonly string[], since: number, most = Infinity): Ticket[] {
-    const rows = this.#byName
-    const ofTags = tags.flatMap(tag => [hashOf('tag', group, tag), hashOf('tag', EVERY_GROUP, tag)])
-    return [hashOf('keys', group, key), hashOf('all', group, group), ...ofTags].flatMap(hash => {
-      const found = new Set<Ticket>()
-      for (let row = rows.find(hash); row > 0 && found.size < most; row = rows.find(hash, row)) {
-        if (rows.get(row, TIME) < since) break
-        found.add(rows.get(row, VALUE))
-      }
-      return [...found]
-    })
-  }
-
   /** Grows with each removal that is active here; see {@link ticketsSince}. */
   get position (): number {
     return this.#byName.last

@@ -13,7 +13,7 @@ import { PATIENTLY, removalOf } from './coordinator.js'
 import { digestOf } from './notifier.js'
 import type { Setting } from '../rpc/messages/invalidation.js'
 import type { Message } from '../rpc/messages/message.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue, Ticket } from '../rpc/wire/removal.js'
 import type { Coordinator } from './coordinator.js'
 import type { Notifier } from './notifier.js'
 import type { Ports } from './ports.js'
@@ -87,8 +87,8 @@ export class Remover {
    * @param wait - 'owner' = wait only for the owner, not for the other members
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
-  set (replacement: Replacement, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
-    return this.#call(removalOf(replacement), signal, isAbandoned => this.#set(replacement, wait, isAbandoned))
+  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
+    return this.#call(removalOf(newValue), signal, isAbandoned => this.#set(newValue, wait, isAbandoned))
   }
 
   /** Runs `work` for a caller, which stops waiting when its signal aborts or the node stops. */
@@ -190,15 +190,15 @@ export class Remover {
     for (let round = 0; round < MAX_CHAIN; round++) await Promise.all([...names].map(removeFrom))
   }
 
-  async #set (replacement: Replacement, wait: 'all' | 'owner', isAbandoned: IsAbandoned): Promise<void> {
+  async #set (newValue: NewValue, wait: 'all' | 'owner', isAbandoned: IsAbandoned): Promise<void> {
     // a removal that was called earlier must not remove the new value
     this.#flush()
     const { view, network } = this.#ports
-    const { group, key } = replacement
+    const { group, key } = newValue
     const ticket = this.#newTicket()
-    const announced = { ticket, removal: removalOf(replacement) }
+    const announced = { ticket, removal: removalOf(newValue) }
     const task = this.#task(group, isAbandoned, async (id, hop) => {
-      const setting = { ticket, replacement, hop }
+      const setting = { ticket, newValue, hop }
       if (wait === 'owner') return id === view.self ? this.#parts.sets.store(setting) : this.#send(STORE, id, setting)
       const digest = id === view.self ? this.#parts.sets.set(setting) : this.#send(SET, id, setting)
       await this.#notifyRest(id, digest, announced)

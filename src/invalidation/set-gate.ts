@@ -46,7 +46,7 @@ export class SetGate {
    * new value; 3. it hears of step 1, and drops that value. Here only a removal that reaches this member directly while
    * the set waits counts as later.
    */
-  #admit<T> ({ ticket, replacement, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
+  #admit<T> ({ ticket, newValue, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
     const since = this.#clock.now()
     const isOpen = this.#fence.isOpen(since)
     const waiting = isOpen ? this.#catchUp.joining() : this.#fence.resync()
@@ -58,10 +58,10 @@ export class SetGate {
       const meanwhile = new Set(removals.ticketsSince(since, position))
       const isEarlier = (other: Ticket): boolean =>
         isOpen && !(meanwhile.has(other) && removals.partOf(other) === Part.invalidated)
-      const { group, key, tags } = replacement
+      const { group, key, tags } = newValue
       return drops === this.#catchUp.drops && removals.isCurrent(group, key, tags, since, { has: isEarlier })
         ? store()
-        : this.#coordinator.remove(ticket, removalOf(replacement), hop)
+        : this.#coordinator.remove(ticket, removalOf(newValue), hop)
     })
   }
 }

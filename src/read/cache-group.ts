@@ -19,7 +19,7 @@ import type { InvalidatedGroup } from '../invalidation/ports.js'
 import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { GroupTransfer } from '../transfer/group-transfer.js'
-import type { Removal, Replacement } from '../rpc/wire/removal.js'
+import type { Removal, NewValue } from '../rpc/wire/removal.js'
 import type { GroupTerms } from './peers.js'
 import type { GroupSettings } from './settings.js'
 
@@ -142,7 +142,7 @@ export class CacheGroup<V> extends GroupState<V> implements InvalidatedGroup {
    * Stores the value of a set. If this member cannot read the value, the next get loads the key instead: the previous
    * value is gone by now.
    */
-  store ({ key, bytes, ttl, tags, format }: Replacement): void {
+  store ({ key, bytes, ttl, tags, format }: NewValue): void {
     if (!this.encoder.isReadable(format, bytes)) return
     const content = { bytes: new Uint8Array(bytes), ttl, tags }
     const now = this.clock.now()

@@ -1,8 +1,8 @@
 // What a group needs from the cluster, which lies above it. RingCore.peersOf() provides it.
 
 import type { Member } from '../api/types/group.js'
-import type { Coherence } from '../invalidation/coherence.js'
 import type { ReadFence } from '../invalidation/read-fence.js'
+import type { Remover } from '../invalidation/remover.js'
 import type { Others } from '../rpc/port.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { Content } from '../store/types.js'
@@ -91,7 +91,7 @@ export interface Peers {
   readonly ring: KeyOwners
   readonly network: Pick<Others, 'peer' | 'waiting'>
   readonly fence: ReadFence
-  readonly removals: Pick<Coherence, 'remove' | 'set'>
+  readonly removals: Remover
   /** Called once, while the group is constructed. */
   openTransfer (group: CacheGroup<unknown>): GroupTransfer
 }

@@ -5,7 +5,7 @@ import { FairTurns } from '../../src/rpc/fair-turns.js'
 import { RequestQuota } from '../../src/rpc/request-quota.js'
 import { Answerers } from '../../src/rpc/answerers.js'
 import { Responder } from '../../src/rpc/responder.js'
-import { CATCH_UP, FORGET, REMOVE, SET } from '../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, REMOVE, SET } from '../../src/rpc/messages/invalidation.js'
 import { PROBE } from '../../src/rpc/messages/cluster.js'
 import { Cancellation } from '../../src/util/abort-signal.js'
 import { plain } from './asking-end.js'
@@ -14,7 +14,7 @@ import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
 import type { Probed } from '../../src/rpc/messages/cluster.js'
 import type { GetHandler } from '../../src/rpc/served-get.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../../src/rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue, Ticket } from '../../src/rpc/wire/removal.js'
 import type { Abortable } from '../../src/util/abort-signal.js'
 import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { FakeLog } from './fake-log.js'
@@ -57,7 +57,7 @@ export interface Handlers {
   get: KeyHandler
   remove: (peer: string, ticket: Ticket, removal: Removal, hop: Hop) => Promise<number>
   forget: (peer: string, ticket: Ticket, removal: Removal) => void | Promise<void>
-  set: (peer: string, ticket: Ticket, replacement: Replacement, hop: Hop) => Promise<number>
+  set: (peer: string, ticket: Ticket, newValue: NewValue, hop: Hop) => Promise<number>
   probe: (peer: string, member: string) => Promise<Probed>
   catchUp: (peer: string, elapsed: number) => Announced[] | 'all'
 }
@@ -75,8 +75,8 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
   }
   return new Answerers(perKey(get))
     .on(REMOVE, (peer, { ticket, removal, hop }) => remove(peer, ticket, removal, hop))
-    .on(FORGET, (peer, { ticket, removal }) => forget(peer, ticket, removal))
-    .on(SET, (peer, { ticket, replacement, hop }) => set(peer, ticket, replacement, hop))
+    .on(INVALIDATE, (peer, { ticket, removal }) => forget(peer, ticket, removal))
+    .on(SET, (peer, { ticket, newValue, hop }) => set(peer, ticket, newValue, hop))
     .on(PROBE, probe)
     .on(CATCH_UP, catchUp)
 }

@@ -8,10 +8,10 @@ import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
 import { DIGEST, DONE, readTicket } from './message.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../wire/removal.js'
+import type { Announced, Hop, Removal, NewValue, Ticket } from '../wire/removal.js'
 import type { FrameBody, Message } from './message.js'
 
-/** Asks a member to carry out a removal. It answers when all others have confirmed. */
+/** Asks a member to carry out a removal. It answers when all others have acknowledged. */
 export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   name: 'remove',
   type: 2,
@@ -23,13 +23,13 @@ export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   subject: ({ removal: { group } }) => ({ group })
 }
 
-export interface Setting { readonly hop: Hop, readonly ticket: Ticket, readonly replacement: Replacement }
+export interface Setting { readonly hop: Hop, readonly ticket: Ticket, readonly newValue: NewValue }
 
 /** Asks a member to store a new value, and to carry out the removal of the old one. */
 export const SET: Message<Setting, number> = {
   name: 'set',
   type: 10,
-  write: (fields, { hop, ticket, replacement: { group, key, bytes, ttl, tags, format } }) => {
+  write: (fields, { hop, ticket, newValue: { group, key, bytes, ttl, tags, format } }) => {
     if (bytes.byteLength > MAX_VALUE_BYTES) {
       throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.byteLength}`)
     }
@@ -46,19 +46,19 @@ export const SET: Message<Setting, number> = {
     const group = fields.shortText()
     const key = fields.text()
     const tags = readTags(fields)
-    return { hop, ticket, replacement: { group, key, bytes: readBytes(fields), ttl, tags, format } }
+    return { hop, ticket, newValue: { group, key, bytes: readBytes(fields), ttl, tags, format } }
   },
   answer: DIGEST,
   quota: 'requests',
-  mayBeLarge: ({ replacement }) => replacement.bytes.byteLength > MAX_SMALL_BYTES,
-  withinTags: ({ replacement }, maxTags) => replacement.tags.length > maxTags ? SET_AS_REMOVE : undefined,
-  subject: ({ replacement }) => replacement
+  mayBeLarge: ({ newValue }) => newValue.bytes.byteLength > MAX_SMALL_BYTES,
+  withinTags: ({ newValue }, maxTags) => newValue.tags.length > maxTags ? SET_AS_REMOVE : undefined,
+  subject: ({ newValue }) => newValue
 }
 
 /** Only removes the previous value. */
 const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
   type: REMOVE.type,
-  write: (fields, { hop, ticket, replacement: { group, key } }) =>
+  write: (fields, { hop, ticket, newValue: { group, key } }) =>
     REMOVE.write(fields, { hop, ticket, removal: { kind: 'keys', group, keys: [key] } })
 }
 
@@ -66,7 +66,8 @@ const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
 export const STORE: Message<Setting, void> = { ...SET, name: 'store', type: 12, answer: DONE }
 
 /** Notifies a member of a removal. It invalidates the values and acknowledges. */
-export const FORGET: Message<Announced, void> = {
+export const INVALIDATE: Message<Announced, void> = {
+  // the label in metrics and traces
   name: 'forget',
   type: 4,
   maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
@@ -87,10 +88,14 @@ const asExpiry = <T extends Announced>(announced: T): T => ({
 export const EXPIRE: typeof REMOVE = { ...REMOVE, type: 13, read: fields => asExpiry(REMOVE.read(fields)) }
 
 /**
- * A {@link FORGET} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own the
- * keys.
+ * A {@link INVALIDATE} for an expiry. The receiver needs to know that it is one: in its view, the sender may not own
+ * the keys.
  */
-export const FORGET_EXPIRED: typeof FORGET = { ...FORGET, type: 14, read: fields => asExpiry(FORGET.read(fields)) }
+export const INVALIDATE_EXPIRED: typeof INVALIDATE = {
+  ...INVALIDATE,
+  type: 14,
+  read: fields => asExpiry(INVALIDATE.read(fields))
+}
 
 /** Picks the request that asks a member to carry out a removal. */
 export function removing (removal: Removal): typeof REMOVE {
@@ -98,8 +103,8 @@ export function removing (removal: Removal): typeof REMOVE {
 }
 
 /** Picks the request that notifies a member of a removal. */
-export function notificationOf (removal: Removal): typeof FORGET {
-  return isExpiry(removal) ? FORGET_EXPIRED : FORGET
+export function notificationOf (removal: Removal): typeof INVALIDATE {
+  return isExpiry(removal) ? INVALIDATE_EXPIRED : INVALIDATE
 }
 
 function isExpiry (removal: Removal): boolean {

@@ -7,7 +7,7 @@ import { FoundValues } from '../wire/found-values.js'
 import { MAX_UNCUT_BYTES, readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { WHETHER, answer, readTicket, readWhether } from './message.js'
 import type { KeyList } from '../../store/ascii-keys.js'
-import type { Replacement } from '../wire/removal.js'
+import type { NewValue } from '../wire/removal.js'
 import type { Message } from './message.js'
 
 /**
@@ -35,7 +35,7 @@ export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> =
 export interface Settlement {
   readonly group: string
   readonly id: ClaimId
-  readonly made?: Pick<Replacement, 'bytes' | 'ttl' | 'tags' | 'format'> | undefined
+  readonly made?: Pick<NewValue, 'bytes' | 'ttl' | 'tags' | 'format'> | undefined
 }
 
 export const SETTLE: Message<Settlement, boolean> = {

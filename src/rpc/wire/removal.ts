@@ -51,7 +51,7 @@ export interface Announced {
 }
 
 /** A value to store at its owner, while all other values of the key are removed. */
-export interface Replacement {
+export interface NewValue {
   readonly group: string
   readonly key: string
   /** If the value came over the wire, this is a view of the frame, valid only during the call: copy it to keep it. */

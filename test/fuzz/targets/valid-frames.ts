@@ -8,7 +8,7 @@ import { MISSED, SET } from '../../../src/rpc/messages/invalidation.js'
 import type { Ask } from '../../../src/rpc/wire/ask.js'
 import type { FoundValues } from '../../../src/rpc/wire/found-values.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
-import type { Announced, Hop, Removal, Replacement } from '../../../src/rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue } from '../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
 import * as messages from '../../../src/rpc/messages/all.js'
 
@@ -53,8 +53,8 @@ function aRemoval (random: Random): Removal {
 
 const announced = (random: Random): Announced => ({ ticket: aTicket(random), removal: aRemoval(random) })
 
-const aReplacement = (random: Random): Replacement => ({ group: random.pick(GROUPS), key: random.text(), bytes: random.bytes(random.size(200)), ttl: aTtl(random), tags: tags(random), format: 'messagepack' })
-const aSet = (random: Random): { hop: Hop, ticket: number, replacement: Replacement } => ({ ticket: aTicket(random), hop: random.pick(HOPS), replacement: { ...aReplacement(random), format: random.pick(['', 'json', random.text(12)]) } })
+const aNewValue = (random: Random): NewValue => ({ group: random.pick(GROUPS), key: random.text(), bytes: random.bytes(random.size(200)), ttl: aTtl(random), tags: tags(random), format: 'messagepack' })
+const aSet = (random: Random): { hop: Hop, ticket: number, newValue: NewValue } => ({ ticket: aTicket(random), hop: random.pick(HOPS), newValue: { ...aNewValue(random), format: random.pick(['', 'json', random.text(12)]) } })
 const aRemove = (random: Random): Announced & { hop: Hop } => ({ ...announced(random), hop: random.pick(HOPS) })
 const aKey = (random: Random): { group: string, key: string } => ({ group: random.pick(GROUPS), key: random.text() })
 
@@ -80,12 +80,12 @@ interface Samples<M extends { read: (...args: never[]) => unknown, answer: { rea
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   REMOVE: { question: aRemove, answer: random => random.u32() },
   EXPIRE: { question: aRemove, answer: random => random.u32() },
-  FORGET: { question: announced, answer: () => {} },
-  FORGET_EXPIRED: { question: announced, answer: () => {} },
+  INVALIDATE: { question: announced, answer: () => {} },
+  INVALIDATE_EXPIRED: { question: announced, answer: () => {} },
   SET: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
   CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
-  SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).replacement }), answer: random => random.chance(0.5) },
+  SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }), answer: random => random.chance(0.5) },
   GET_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
   TAKE_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
   HOW_OLD: { question: aKey, answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) } },
@@ -164,5 +164,5 @@ export function writeAnswer (frames: FrameWriter, random: Random, id = anId(rand
 export function writeLong (frames: FrameWriter, random: Random): void {
   const bytes = Buffer.alloc(70_000 + random.int(60_000), random.u8())
   if (random.chance(0.5)) frames.value(anId(random), { bytes, ttl: 1, tags: [], format: 'messagepack', mayKeep: true, isPopular: false })
-  else writeFrame(frames, anId(random), SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' }, hop: 'owner' })
+  else writeFrame(frames, anId(random), SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' }, hop: 'owner' })
 }

@@ -3,7 +3,7 @@
 import { MAX_KEY_BYTES } from '../../../src/util/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
 import { GROUP } from '../values.js'
-import { FORGET, REMOVE } from '../../../src/rpc/messages/invalidation.js'
+import { INVALIDATE, REMOVE } from '../../../src/rpc/messages/invalidation.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { Attack } from '../attack.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
@@ -25,10 +25,10 @@ let round = 0
 
 export const removalFloods: Attack[] = [
   removalFlood('removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] }, hop: 'owner' }) }),
-  removalFlood('news of removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, FORGET, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] } }) }),
+  removalFlood('news of removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, INVALIDATE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] } }) }),
   removalFlood('a storm of CLEARs', 192 * MIB, 64, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'all', group: 'another' }, hop: 'forwarded' }) }),
   removalFlood('removals of the longest keys', 448 * MIB, 1, (frames, id) => {
-    writeFrame(frames, id, FORGET, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: LONGEST.map(key => `${round}${key}`.slice(0, MAX_KEY_BYTES)) } })
+    writeFrame(frames, id, INVALIDATE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: LONGEST.map(key => `${round}${key}`.slice(0, MAX_KEY_BYTES)) } })
     round++
     // it goes on writing what it has begun, and so learns late that nobody reads it
   }, { restMs: 20, isLogged: /cutting off/, isCutOff: false })

@@ -38,7 +38,7 @@ export class AllBars {
   }
 }
 
-/** Of removals that have resolved: who can tell the others of it; undefined = there was nobody else to tell. */
+/** Of removals that have resolved: who can notify the others of it; undefined = there was nobody else to notify. */
 interface Known { bar: number, by: ReadonlySet<SimNode> | undefined }
 
 interface CopyBar { bar: number, owner: SimNode }
@@ -94,13 +94,13 @@ class MemoryBars {
   }
 }
 
-/** What is stale everywhere once all is well again, by key. */
+/** What is stale everywhere once all is healthy again, by key. */
 class LastingBars {
   readonly #known = new Map<string, Known[]>()
   /** By key: the highest bar of the time before all processes had stopped. */
   readonly beforeStop = new Map<string, number>()
 
-  /** @param by - the only ones who know of the removal: if none of them is left, nobody can tell the others */
+  /** @param by - the only ones who know of the removal: if none of them is left, nobody can notify the others */
   add (key: string, bar: number, by: ReadonlySet<SimNode> | undefined): void {
     const known = this.#known.get(key)
     if (known === undefined) this.#known.set(key, [{ bar, by }])

@@ -83,9 +83,9 @@ export class CalmCluster {
 
   /** Nothing passes between the two sides. @returns ends that */
   cut (side: readonly SimNode[], others: readonly SimNode[]): () => void {
-    const ways = side.flatMap(one => others.flatMap(other => [[one.id, other.id], [other.id, one.id]] as const))
-    for (const [from, to] of ways) this.#network.cut(from, to)
-    return () => { for (const [from, to] of ways) this.#network.heal(from, to) }
+    const links = side.flatMap(one => others.flatMap(other => [[one.id, other.id], [other.id, one.id]] as const))
+    for (const [from, to] of links) this.#network.cut(from, to)
+    return () => { for (const [from, to] of links) this.#network.heal(from, to) }
   }
 }
 

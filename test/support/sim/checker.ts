@@ -209,7 +209,7 @@ export class Checker {
     this.audit(keys)
   }
 
-  /** The owner has a new value, and the others are being told. Until they know, they may answer with the one before; but what is removed later is gone. */
+  /** The owner has a new value, and the others are being notified. Until they know, they may answer with the one before; but what is removed later is gone. */
   stored (change: Change): void {
     if (!this.#over(change, LONGEST_ECHO)) return
     this.counts.resolved++

@@ -85,7 +85,7 @@ function know (a: SimNode, b: SimNode): boolean {
 
 /**
  * With one member frozen: a lease, one more when the ring changes meanwhile, a standstill for the owner
- * that tells it again, and one for the remover that does so after it.
+ * that notifies it again, and one for the remover that does so after it.
  */
 const BESIDE_ONE = 2 * LEASE + 2 * MAX_STANDSTILL + 500
 /** Milliseconds after which members that a firewall keeps apart go round it: until then their connection is silent. */

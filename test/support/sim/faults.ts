@@ -223,7 +223,7 @@ export class Faults {
   }
 
   /**
-   * All stop, or all but one that lives on for a while: in order, or killed. Time passes, clocks are set, and machines are started anew. Then as many processes start again; sometimes
+   * All stop, or all but one that lives on for a while: gracefully, or killed. Time passes, clocks are set, and machines are rebooted. Then as many processes start again; sometimes
    * one alone comes and goes before that.
    */
   async #outage (): Promise<void> {
@@ -291,7 +291,7 @@ export class Faults {
       const isRebooted = processes.size === 0 && random() < 0.3
       if (by !== 0) machine.setClock(by)
       if (isRebooted) machine.reboot()
-      if (by !== 0 || isRebooted) trace.add(`a clock is set by ${by.toFixed(0)} ms${isRebooted ? ', and its machine started anew' : ''}`)
+      if (by !== 0 || isRebooted) trace.add(`a clock is set by ${by.toFixed(0)} ms${isRebooted ? ', and its machine rebooted' : ''}`)
     }
     await this.#pause(ms)
   }

@@ -67,10 +67,10 @@ export class LoadChecker {
       this.overlaps++
       if (hasFailures || queues || !isCalmSince(other.beganAt)) continue
       const isRemoved = (this.#removing.get(load.key) ?? 0) > 0 || (this.#removedAt.get(load.key) ?? -Infinity) >= other.beganAt - LONGEST_MOVE
-      // a peer that makes contact tells of removals that are long over, and they are done once more
-      const isTold = load.node.contactedAt >= other.beganAt - LONGEST_CATCH_UP || other.node.forgotAt(load.key) >= other.beganAt
+      // a peer that makes contact reports removals that are long over, and they are done once more
+      const isNotified = load.node.contactedAt >= other.beganAt - LONGEST_CATCH_UP || other.node.invalidatedAt(load.key) >= other.beganAt
       const isTurnedAway = hasSpikes && load.node.turnedAwayAt >= other.beganAt
-      if (!isRemoved && !isTold && !isTurnedAway) fail(`G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`)
+      if (!isRemoved && !isNotified && !isTurnedAway) fail(`G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`)
     }
   }
 

@@ -61,7 +61,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
       folder?.onRing(core.view.members)
       network.disturbed()
     },
-    takePlace: init.mayReplace ? place => membership.take(place) : undefined,
+    takePosition: init.mayReplace ? place => membership.take(place) : undefined,
     membership: () => membership,
     onNameChecked: () => {},
     onHandOver: init.onHandOver,
@@ -80,7 +80,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     random,
     transport: transport.forMembership(),
     timing,
-    onGivenUp: () => { core.givenUp() },
+    onGivenUp: () => { core.onDeclaredDead() },
     onChange: change => {
       core.roster.apply(change)
       if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))

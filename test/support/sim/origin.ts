@@ -41,7 +41,7 @@ export interface Load {
 }
 
 /** What a load is told here. */
-export interface Told extends Pick<LoadContext<Versioned>, 'signal' | 'setTags' | 'previous'> {
+export interface SimLoadContext extends Pick<LoadContext<Versioned>, 'signal' | 'setTags' | 'previous'> {
   with?: readonly string[]
 }
 
@@ -91,7 +91,7 @@ export class Origin {
   }
 
   /** Asynchronous but for a few: a loader may answer at once. */
-  load (node: SimNode, key: string, context: Told): Versioned | Promise<Versioned> {
+  load (node: SimNode, key: string, context: SimLoadContext): Versioned | Promise<Versioned> {
     const { signal, previous } = context
     // a promise may settle in a process that has crashed
     if (node.isGone) return new Promise(() => {})

@@ -40,12 +40,12 @@ const DEPLOYS: FaultKind[] = ['restart', 'restart', 'restart', 'join', 'leave']
 /** Who makes the values: a loader for a key, one for many, or callers, of a group that has no loader. 'others': every other member has the loader, and owns no keys. */
 export type Makers = 'load' | 'loadMany' | 'callers' | 'others'
 
-/** What second copies are for. */
+/** What replicas are for. */
 const CRASHES: FaultKind[] = ['crash', 'crash', 'crash', 'restart']
 
 /**
  * 'faults': anything may happen, to few. 'deploys': processes come and go, one after the other, with callers busy around it and other faults besides. 'crashes': the
- * same with groups that have second copies, and processes that die, sometimes two at once. 'restarts': all stop, and start again, with a folder for what they had. 'firewalls': pairs
+ * same with groups that have replicas, and processes that die, sometimes two at once. 'restarts': all stop, and start again, with a folder for what they had. 'firewalls': pairs
  * that cannot reach each other, and nothing else. Of the other runs two in five have some, too. 'islands': firewalls between one process and all others, with callers busy as these go.
  */
 export type PlanKind = 'faults' | 'deploys' | 'crashes' | 'restarts' | 'firewalls' | 'islands'

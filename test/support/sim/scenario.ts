@@ -182,7 +182,7 @@ export class Process {
     world.trace.name(this.id, this.#name)
   }
 
-  // ---- its life ----
+  // ---- its lifecycle ----
 
   /** Starts the process, or starts it again under the same id. It keeps dialling the seeds. */
   start (...seeds: Process[]): void {
@@ -269,7 +269,7 @@ export class Process {
   /** Does what `cache.removeByTag` does. */
   removeByTagEverywhere (): Promise<void> {
     const removal = { kind: 'tag', group: EVERY_GROUP, tag: TAG } as const
-    return this.#write('cache.removeByTag', this.#world.keys, () => this.#node.core.coherence.remove(removal))
+    return this.#write('cache.removeByTag', this.#world.keys, () => this.#node.core.coherence.remover.remove(removal))
   }
 
   clear (): Promise<void> {

@@ -89,7 +89,7 @@ export class SimNode implements Host {
   lastHandOver: { offered: number, taken: number } | undefined
   readonly #addGroup: Member['addGroup']
   /** By key, or '' for all of them. */
-  readonly #forgotAt = new Map<string, number>()
+  readonly #invalidatedAt = new Map<string, number>()
   readonly #trace: Trace
   readonly #kept: SavedValues | undefined
   readonly #crashed = Promise.withResolvers<void>()
@@ -141,7 +141,7 @@ export class SimNode implements Host {
     this.cacheGroup = cacheGroup
     this.group = group
     cacheGroup.invalidate = removal => {
-      for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#forgotAt.set(key, network.scheduler.now)
+      for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#invalidatedAt.set(key, network.scheduler.now)
       // as it is now: a mutation may have taken its place
       CacheGroup.prototype.invalidate.call(cacheGroup, removal)
     }
@@ -157,16 +157,16 @@ export class SimNode implements Host {
     return !this.isGone && !this.isStopped
   }
 
-  /** When it was last made to forget a key. */
-  forgotAt (key: string): number {
-    return Math.max(this.#forgotAt.get(key) ?? -Infinity, this.#forgotAt.get('') ?? -Infinity)
+  /** When it was last made to invalidate a key. */
+  invalidatedAt (key: string): number {
+    return Math.max(this.#invalidatedAt.get(key) ?? -Infinity, this.#invalidatedAt.get('') ?? -Infinity)
   }
 
   sees (): string {
     return [...this.core.view.ids].sort().join()
   }
 
-  // ---- life ----
+  // ---- lifecycle ----
 
   start (seeds: readonly string[]): void {
     if (this.#kept === undefined) this.#join(seeds)
@@ -185,7 +185,7 @@ export class SimNode implements Host {
     if (this.#kept !== undefined) this.clock.setTimeout(() => { this.#hasLooked = true }, LOOKED_AFTER)
   }
 
-  /** As a list of seeds is dialled: for ever, those who are no members; more often while this node is alone. */
+  /** As a list of seeds is dialled: forever, those who are no members; more often while this node is alone. */
   #findSeeds (seeds: readonly string[]): void {
     if (!this.isUp) return
     const { view } = this.core

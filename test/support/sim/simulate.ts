@@ -29,7 +29,7 @@ const TICK = 1_000
 const HEALED_WITHIN = 150_000
 /** Then it is left alone for so long, before each old value is one too many. */
 const QUIET = 12_000
-/** Until each value has a second copy, where there is to be one. */
+/** Until each value has a replica, where there is to be one. */
 const COPIED = 3_000
 /** Members that stop have handed over, or written, what they had. */
 const HAND_OVER = 8_000
@@ -212,7 +212,7 @@ class Run {
   }
 
   /**
-   * One dies when all is well: what the others have of it is as good as it was there. But for what the member with its second copies alone was made to forget, by a removal that had
+   * One dies when all is healthy: what the others have of it is as good as it was there. But for what the member with its replicas alone was made to invalidate, by a removal that had
    * failed, or that it heard of late from others.
    */
   async #loseOne (): Promise<void> {
@@ -224,7 +224,7 @@ class Run {
       // there is none where all others still wait for a place
       const [owner, second] = victim.core.view.ringOf('crashes').placement(key, 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
-      return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.forgotAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
+      return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
     })
     const before = this.#origin.loads.length
     this.#trace.add(victim.name)
@@ -232,7 +232,7 @@ class Run {
     this.#origin.lost(victim)
     const again = await this.#readAgain(had, before)
     const { ttl, maxBytes } = this.#plan.options
-    if (ttl === undefined && maxBytes === undefined && again.size > 0) this.#checker.fail(`${[...again].join()}, which ${victim.name} had when it died, had no second copy`)
+    if (ttl === undefined && maxBytes === undefined && again.size > 0) this.#checker.fail(`${[...again].join()}, which ${victim.name} had when it died, had no replica`)
   }
 
   /** @param had - keys that had values @param before - how many loads there had been @returns those of the keys that had to be loaded again */
@@ -245,7 +245,7 @@ class Run {
     return again
   }
 
-  /** All stop at once when all is well, and start again: they have values from before. */
+  /** All stop at once when all is healthy, and start again: they have values from before. */
   async #restartAll (): Promise<void> {
     const { faults, firewalls } = this.#plan
     // who was killed, or was lost for a while, may have removed something
@@ -269,7 +269,7 @@ class Run {
     if (ttl === undefined && maxBytes === undefined && due.length > 0 && due.every(key => again.has(key))) this.#checker.fail('everything had to be loaded again after all had stopped in order')
   }
 
-  /** What had expired was answered once more, and has been loaded anew since, where any get sees to that. */
+  /** What had expired was answered once more, and has been loaded again since, where any get sees to that. */
   async #checkRenewals (): Promise<void> {
     const { failing, hanging, options } = this.#plan
     if (this.#makers !== 'loadMany' || failing > 0 || hanging > 0 || options.maxConcurrentLoads !== undefined) return

@@ -1,14 +1,12 @@
 import { expect } from 'chai'
 import { Roster } from '../../../src/cluster/roster.js'
 import { MAX_MEMBERS } from '../../../src/util/constants.js'
-import { FakeClock } from '../../support/fake-clock.js'
 import { A, B, C, record } from './view-fixture.js'
 
 function start (mayJoin?: (id: string) => boolean): { roster: Roster, heard: string[] } {
   const heard: string[] = []
   const roster = new Roster({
     self: record(A),
-    clock: new FakeClock(),
     groups: new Map(),
     onMember: (kind, { peerId }) => { heard.push(`${kind} ${peerId.toString()}`) },
     onRing: () => { heard.push('ring') },

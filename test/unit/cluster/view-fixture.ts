@@ -20,12 +20,3 @@ export function viewOf (self: string, ...others: string[]): View {
   for (const id of [self, ...others]) view.put(record(id))
   return view
 }
-
-/** The first of k0, k1, … whose members come in this order. */
-export function keyRanked (view: View, ...order: string[]): string {
-  for (let i = 0; i < 10_000; i++) {
-    const ranked = view.ringOf('g').owners(`k${i}`, order.length)
-    if (order.every((id, place) => ranked[place] === id)) return `k${i}`
-  }
-  throw new Error(`no key of 10,000 has the order ${order.join()}`)
-}

@@ -9,7 +9,7 @@ import { rejection } from '../../support/thrown.js'
 import { announced, keys } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { FakeNetwork } from './fake-network.js'
-import type { Announced, Replacement } from '../../../src/rpc/wire/removal.js'
+import type { Announced, NewValue } from '../../../src/rpc/wire/removal.js'
 
 const FROZEN = 10_000
 
@@ -169,7 +169,7 @@ describe('a process that wakes', () => {
   })
 })
 
-const REPLACEMENT: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+const NEW_VALUE: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 /** Whose process stands still: no timer runs meanwhile. */
 class Freezing extends FakeClock {
@@ -194,7 +194,7 @@ describe('a set that waits at a frozen owner', () => {
       network.onCatchUp = onCatchUp
       coherence.start()
       clock.slept = MAX_STANDSTILL + 1
-      const setting = { ticket: 7, replacement: REPLACEMENT, hop: 'owner' } as const
+      const setting = { ticket: 7, newValue: NEW_VALUE, hop: 'owner' } as const
       const served = coherence.sets.set(setting)
       // for so long it goes on asking
       await clock.advance(CATCH_UP_TIMEOUT)
@@ -211,12 +211,12 @@ describe('a removal in progress when the node stops', () => {
     const { network, coherence } = fixture(['b', 'me'])
     network.onRemove = () => new Promise(() => {})
     coherence.start()
-    const removals = [coherence.remove(keys('k')), coherence.remove({ kind: 'all', group: 'g' })].map(rejection)
+    const removals = [coherence.remover.remove(keys('k')), coherence.remover.remove({ kind: 'all', group: 'g' })].map(rejection)
     network.ring = ['me']
     network.isOpen = false
     coherence.stop()
     expect((await Promise.all(removals)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
-    expect((await rejection(coherence.remove(keys('k')))).name).to.equal('NotStartedError')
+    expect((await rejection(coherence.remover.remove(keys('k')))).name).to.equal('NotStartedError')
   })
 
   it('[long] leaves nothing behind once it is done, although the node runs on', async () => {
@@ -224,7 +224,7 @@ describe('a removal in progress when the node stops', () => {
     coherence.start()
     const remove = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
-        await coherence.remove({ kind: 'all', group: 'g' })
+        await coherence.remover.remove({ kind: 'all', group: 'g' })
         await clock.advance(10)
       }
     }

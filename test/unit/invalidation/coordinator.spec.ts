@@ -8,13 +8,13 @@ import { keys, watch } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { Fixture } from './fixture.js'
 import type { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import type { Replacement } from '../../../src/rpc/wire/removal.js'
+import type { NewValue } from '../../../src/rpc/wire/removal.js'
 
 const start = (...ring: string[]): Fixture => fixture(ring)
 
 const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !log.isCurrent('g', key, [], since, new Set())
 
-const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
 describe('an owner that is asked to remove', () => {
   it('invalidates first, then notifies everybody, and answers with the digest of those that have acknowledged, itself included', async () => {
@@ -92,21 +92,21 @@ describe('an owner that is asked to set', () => {
       await settled()
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     }
-    expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(digestOf(['me', 'b']))
+    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' })).to.equal(digestOf(['me', 'b']))
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
   it('stores once when it is asked twice', async () => {
     const { group, coordinator } = start('me', 'b')
-    await Promise.all([coordinator.set({ ticket: 7, replacement, hop: 'owner' }), coordinator.set({ ticket: 7, replacement, hop: 'owner' })])
+    await Promise.all([coordinator.set({ ticket: 7, newValue, hop: 'owner' }), coordinator.set({ ticket: 7, newValue, hop: 'owner' })])
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
   it('but is not, in its own view, passes it on, once', async () => {
     const { network, group, coordinator } = start('b', 'me')
-    expect(await coordinator.set({ ticket: 7, replacement, hop: 'owner' })).to.equal(0)
+    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' })).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
-    await coordinator.set({ ticket: 8, replacement, hop: 'forwarded' })
+    await coordinator.set({ ticket: 8, newValue, hop: 'forwarded' })
     expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
@@ -114,7 +114,7 @@ describe('an owner that is asked to set', () => {
     const { group, coordinator } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     await coordinator.onNotified('b', { ticket: 8, removal: keys('another') })
-    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
+    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
     expect(group.done.at(-1)).to.equal('store k')
   })
 
@@ -123,7 +123,7 @@ describe('an owner that is asked to set', () => {
       const { network, group, coordinator } = start('me', 'b')
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await coordinator.onNotified('b', { ticket: 8, removal })
-      expect(await coordinator.set({ ticket: 7, replacement: { ...replacement, tags: ['t'] }, hop: 'owner' })).to.equal(digestOf(network.ring))
+      expect(await coordinator.set({ ticket: 7, newValue: { ...newValue, tags: ['t'] }, hop: 'owner' })).to.equal(digestOf(network.ring))
       expect(group.done).to.not.include('store k')
     })
   }
@@ -132,16 +132,16 @@ describe('an owner that is asked to set', () => {
     const { network, group, coordinator, missed } = start('me', 'b')
     missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
     group.done.length = 0
-    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
+    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
     expect(group.done).to.not.include('store k')
-    await coordinator.set({ ticket: 8, replacement, hop: 'owner' })
+    await coordinator.set({ ticket: 8, newValue, hop: 'owner' })
     expect(group.done).to.include('store k')
     expect(network.done).to.include('notify b 8')
   })
 
   it('says so when it does not have the group', () => {
     const { coordinator } = start('me')
-    expect(thrownBy(() => coordinator.set({ ticket: 7, replacement: { ...replacement, group: 'unknown' }, hop: 'owner' }))).to.be.instanceOf(GroupNotFoundError)
+    expect(thrownBy(() => coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }))).to.be.instanceOf(GroupNotFoundError)
   })
 })
 
@@ -211,7 +211,7 @@ describe('a member that is notified of a removal', () => {
   it('invalidates again what was removed after a value that came to be set late', async () => {
     const { group, coordinator, missed } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
+    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
     expect(group.done.at(-1)).to.equal('store k')
     missed.apply([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }], 'b')
     expect(group.done.at(-1)).to.equal('invalidate k')
@@ -220,7 +220,7 @@ describe('a member that is notified of a removal', () => {
   it('does not invalidate a newer value when these two are reported once more', async () => {
     const { group, coordinator, missed } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    await coordinator.set({ ticket: 7, replacement, hop: 'owner' })
+    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
     const reported = [{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }]
     missed.apply(reported, 'b')
     const done = [...group.done]

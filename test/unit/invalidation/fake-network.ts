@@ -6,7 +6,7 @@ import type { Lease } from '../../../src/store/lease.js'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
 import type { Other, Others } from '../../../src/rpc/port.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
-import type { Announced, Hop, Removal, Replacement, Ticket } from '../../../src/rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc/wire/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
@@ -77,10 +77,10 @@ export class FakeNetwork implements ClusterView, Others {
   }
 
   async #answer (id: string, kind: string, question: unknown): Promise<unknown> {
-    const { ticket, removal, replacement, hop } = (question ?? {}) as { ticket: Ticket, removal: Removal, replacement: Replacement, hop: Hop } | Record<string, undefined>
+    const { ticket, removal, newValue, hop } = (question ?? {}) as { ticket: Ticket, removal: Removal, newValue: NewValue, hop: Hop } | Record<string, undefined>
     switch (kind) {
       case 'ping': return void this.done.push(`ping ${id}`)
-      case 'store': return void this.done.push(`store ${id} ${hop} ${replacement?.key}`)
+      case 'store': return void this.done.push(`store ${id} ${hop} ${newValue?.key}`)
       case 'forget':
         this.done.push(`notify ${id} ${ticket}`)
         return this.onNotify(id)
@@ -89,7 +89,7 @@ export class FakeNetwork implements ClusterView, Others {
         return this.onCatchUp(id)
       case 'remove':
       case 'set': {
-        const notified = removal ?? keys(replacement?.key ?? '')
+        const notified = removal ?? keys(newValue?.key ?? '')
         this.done.push(`${kind} ${id} ${hop} ${textOf(notified)}`)
         const digest = await (kind === 'set' ? this.onSet(id) : this.onRemove(id))
         await this.onOwnerDone(id, ticket as Ticket, notified)
@@ -124,7 +124,7 @@ export class FakeGroup implements InvalidatedGroup {
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   replicated (): undefined {}
 
-  store ({ key }: Replacement): void { this.done.push(`store ${key}`) }
+  store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }
 }
 

@@ -8,7 +8,7 @@ import { rejection } from '../../support/thrown.js'
 import { keys, PEER_ID, watch } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { FakeGroup, FakeNetwork } from './fake-network.js'
-import type { Removal, Replacement } from '../../../src/rpc/wire/removal.js'
+import type { Removal, NewValue } from '../../../src/rpc/wire/removal.js'
 
 interface Start { clock: FakeClock, network: FakeNetwork, group: FakeGroup, remove: (removal: Removal) => Promise<void>, set: () => Promise<void>, stop: () => void, verbs: () => string[] }
 
@@ -16,13 +16,13 @@ function start (...ring: string[]): Start {
   const { clock, network, group, coherence, coordinator, remover } = fixture(ring)
   coherence.fence.isOpen = () => true
   network.onOwnerDone = async (from, ticket, removal) => coordinator.onNotified(from, { ticket, removal })
-  const replacement: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+  const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
   return {
     clock,
     network,
     group,
     remove: removal => remover.remove(removal),
-    set: () => remover.set(replacement, 'all'),
+    set: () => remover.set(newValue, 'all'),
     stop: () => { remover.stop() },
     // without tickets, which are random
     verbs: () => network.done.map(line => line.replace(/^(notify \w+) .*/, '$1'))

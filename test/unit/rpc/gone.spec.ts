@@ -6,7 +6,7 @@ import { PeerUnreachableError } from '../../../src/api/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { FORGET } from '../../../src/rpc/messages/invalidation.js'
+import { INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Network } from '../../../src/rpc/network.js'
 import type { Ticket } from '../../../src/rpc/wire/removal.js'
@@ -83,7 +83,7 @@ describe('a member is gone', () => {
     pair.near.dial = () => refused.promise
     const asked = rejection(pair.near.network.peer(FAR).connect())
     await pair.clock.advance(10)
-    const removed = pair.near.network.peer(FAR).call(FORGET, { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    const removed = pair.near.network.peer(FAR).call(INVALIDATE, { ticket: 7, removal: { kind: 'all', group: 'g' } })
     pair.near.dial = undefined
     refused.reject(refusal())
     expect(await asked).to.be.instanceOf(PeerUnreachableError)

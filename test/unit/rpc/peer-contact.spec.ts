@@ -7,7 +7,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET } from '../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
@@ -203,7 +203,7 @@ describe('a member that is cut off', () => {
     network.peer(FAR).cutOff(new Error('it did not confirm'))
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
-    const forgot = network.peer(FAR).call(FORGET, { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    const forgot = network.peer(FAR).call(INVALIDATE, { ticket: 7, removal: { kind: 'all', group: 'g' } })
     await settled()
     expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get')), 'while it is being reached').to.be.instanceOf(PeerUnreachableError)
     gate.resolve()

@@ -8,7 +8,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { answer } from '../../../src/rpc/messages/message.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
@@ -26,8 +26,8 @@ describe('requests between two members', () => {
           asked.push(args)
           return Promise.resolve(1)
         },
-        set: (peer, ticket, replacement, hop) => {
-          asked.push([peer, ticket, { ...replacement, bytes: Buffer.from(replacement.bytes) }, hop])
+        set: (peer, ticket, newValue, hop) => {
+          asked.push([peer, ticket, { ...newValue, bytes: Buffer.from(newValue.bytes) }, hop])
           return Promise.resolve(2)
         },
         forget: (...args) => { asked.push(args) },
@@ -35,11 +35,11 @@ describe('requests between two members', () => {
       }
     })
     const { network, streams } = pair.near
-    const replacement = { group: 'g', key: 'k', ...plain(Buffer.from('new'), 5) }
+    const newValue = { group: 'g', key: 'k', ...plain(Buffer.from('new'), 5) }
     expect((await network.peer(FAR).fetch('g', 'key', 'get'))?.bytes.toString()).to.equal('key')
     expect(await network.peer(FAR).call(REMOVE, { ticket: 11, removal: REMOVAL, hop: 'owner' })).to.equal(1)
-    expect(await network.peer(FAR).call(FORGET, { ticket: 12, removal: REMOVAL })).to.equal(undefined)
-    expect(await network.peer(FAR).call(SET, { ticket: 13, replacement, hop: 'forwarded' })).to.equal(2)
+    expect(await network.peer(FAR).call(INVALIDATE, { ticket: 12, removal: REMOVAL })).to.equal(undefined)
+    expect(await network.peer(FAR).call(SET, { ticket: 13, newValue, hop: 'forwarded' })).to.equal(2)
     expect([await network.peer(FAR).call(CATCH_UP, 1_000), await network.peer(FAR).call(CATCH_UP, 1_001)]).to.deep.equal([[{ ticket: 3, removal: REMOVAL }], 'all'])
     expect(await network.peer(FAR).call(PING, undefined)).to.equal(undefined)
     expect(asked).to.deep.equal([[near, 11, REMOVAL, 'owner'], [near, 12, REMOVAL], [near, 13, { group: 'g', key: 'k', bytes: Buffer.from('new'), ttl: 5, tags: [], format: 'messagepack' }, 'forwarded']])
@@ -132,7 +132,7 @@ describe('requests between two members', () => {
     const pair = await startRpcPair({ far: { get: () => new Promise(() => {}), remove: () => new Promise(() => {}), set: () => new Promise(() => {}), forget: () => new Promise(() => {}) } })
     const { network, streams } = pair.near
     const options = { timeout: 100 }
-    const answers = [network.peer(FAR).fetch('g', 'k', 'moved', options), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options), network.peer(FAR).call(FORGET, { ticket: 1, removal: REMOVAL }, options), network.peer(FAR).call(SET, { ticket: 1, replacement: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)].map(rejection)
+    const answers = [network.peer(FAR).fetch('g', 'k', 'moved', options), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options), network.peer(FAR).call(INVALIDATE, { ticket: 1, removal: REMOVAL }, options), network.peer(FAR).call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)].map(rejection)
     await pair.clock.advance(100)
     expect((await Promise.all(answers)).map(({ name, message }) => `${name}: ${message}`)).to.deep.equal(Array(4).fill('AbortError: no answer within 100 ms'))
     await settled()

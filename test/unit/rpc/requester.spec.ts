@@ -8,7 +8,7 @@ import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
@@ -68,8 +68,8 @@ describe('the asking end of a stream', () => {
   it('knows every kind of answer', async () => {
     const { stream, requester } = start()
     const answers = [
-      getOn(requester, 'g', 'k', 'get'), getOn(requester, 'g', 'k', 'moved'), requester.call(REMOVE, { ticket: 7, removal: REMOVAL, hop: 'owner' }), requester.call(FORGET, { ticket: 7, removal: REMOVAL }),
-      requester.call(SET, { ticket: 8, replacement: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'forwarded' }), requester.call(CATCH_UP, 5), requester.call(CATCH_UP, 6), requester.call(PING, undefined), rejection(getOn(requester, 'g', 'k', 'get')).then(err => [err.name, (err.cause as Error).message])
+      getOn(requester, 'g', 'k', 'get'), getOn(requester, 'g', 'k', 'moved'), requester.call(REMOVE, { ticket: 7, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 7, removal: REMOVAL }),
+      requester.call(SET, { ticket: 8, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'forwarded' }), requester.call(CATCH_UP, 5), requester.call(CATCH_UP, 6), requester.call(PING, undefined), rejection(getOn(requester, 'g', 'k', 'get')).then(err => [err.name, (err.cause as Error).message])
     ]
     await settled()
     const [value, miss, removed, forgot, stored, some, all, pong, failed] = stream.requests.map(({ id }) => id) as [number, number, number, number, number, number, number, number, number]
@@ -99,7 +99,7 @@ describe('the asking end of a stream', () => {
     const longest = 'k'.repeat(MAX_KEY_BYTES)
     for (const refused of [
       getOn(requester, 'g', `${longest}k`, 'get'), getOn(requester, 'g'.repeat(256), 'k', 'get'), requester.call(REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }),
-      requester.call(FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }), requester.call(SET, { ticket: 1, replacement: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) }, hop: 'owner' })
+      requester.call(INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }), requester.call(SET, { ticket: 1, newValue: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) }, hop: 'owner' })
     ]) expect(await rejection(refused)).to.be.instanceOf(RangeError)
     expect([requester.pending, stream.sends.length]).to.deep.equal([0, 0])
     void getOn(requester, 'g', longest, 'get')
@@ -110,7 +110,7 @@ describe('the asking end of a stream', () => {
   for (const how of ['close', 'remoteCloseWrite'] as const) {
     it(`rejects all that is open, and all that follows, after '${how}'`, async () => {
       const { stream, requester, closed, clock } = start()
-      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(FORGET, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
+      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
       await settled()
       stream.closeByPeer(how)
       for (const err of await Promise.all(answers)) expect(err).to.be.instanceOf(ConnectionLostError)
@@ -157,8 +157,8 @@ describe('the asking end of a stream', () => {
     const asks: Record<string, (requester: Requester) => Promise<unknown>> = {
       get: requester => getOn(requester, 'g', 'k', 'get'),
       remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
-      forget: requester => requester.call(FORGET, { ticket: 1, removal: REMOVAL }),
-      set: requester => requester.call(SET, { ticket: 1, replacement: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }),
+      forget: requester => requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
+      set: requester => requester.call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }),
       'catch up': requester => requester.call(CATCH_UP, 1),
       ping: requester => requester.call(PING, undefined),
       probe: requester => requester.call(PROBE, 'm')
@@ -234,19 +234,19 @@ describe('the asking end of a stream', () => {
       const { stream, requester } = start()
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
       expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))).to.be.instanceOf(OverloadedError)
-      void requester.call(FORGET, { ticket: 1, removal: REMOVAL })
+      void requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })
       void requester.call(CATCH_UP, 1)
       void requester.call(PING, undefined)
       void requester.call(PROBE, 'x')
       await settled()
-      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([FORGET.type, CATCH_UP.type, PING.type, PROBE.type])
+      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([INVALIDATE.type, CATCH_UP.type, PING.type, PROBE.type])
     })
 
     it('refuses requests while too many bytes wait', async () => {
       const { stream, requester } = start()
       stream.writeBufferLength = MAX_OUTBOX_BYTES + 1
       expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
-      expect(await rejection(requester.call(FORGET, { ticket: 1, removal: REMOVAL }))).to.be.instanceOf(OverloadedError)
+      expect(await rejection(requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }))).to.be.instanceOf(OverloadedError)
       void requester.call(PING, undefined)
       expect(requester.pending).to.equal(1)
     })

@@ -7,7 +7,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
-import { FORGET } from '../../../src/rpc/messages/invalidation.js'
+import { INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 
@@ -37,7 +37,7 @@ describe('the answering end of a stream and its limits', () => {
 
   it('hears of removals although it works on as much as it may, and of no more than so many', async () => {
     const { stream, caughtUp } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
-    const forget = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, FORGET, { ticket: id, removal: REMOVAL }) })
+    const forget = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, INVALIDATE, { ticket: id, removal: REMOVAL }) })
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => get(i))))
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => forget(100_000 + i))))
     await caughtUp()

@@ -9,7 +9,7 @@ import { settled } from '../../support/fake-clock.js'
 import { plain } from '../../support/asking-end.js'
 import { written } from '../../support/fake-stream.js'
 import { ODD_THROWS } from '../../support/thrown.js'
-import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { SERVE } from '../../../src/observability/tracing.js'
@@ -118,17 +118,17 @@ describe('the answering end of a stream', () => {
         return [{ ticket: 3, removal: REMOVAL }]
       }
     })
-    const replacement = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'], format: 'messagepack' }
+    const newValue = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'], format: 'messagepack' }
     stream.receive(written(frames => {
       frames.get(1, 'moved', 'grüppe', [''])
       writeFrame(frames, 2, REMOVE, { ticket: 5, removal: { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, hop: 'forwarded' })
-      writeFrame(frames, 3, FORGET, { ticket: 6, removal: { kind: 'all', group: 'g' } })
-      writeFrame(frames, 4, SET, { ticket: 7, replacement, hop: 'owner' })
+      writeFrame(frames, 3, INVALIDATE, { ticket: 6, removal: { kind: 'all', group: 'g' } })
+      writeFrame(frames, 4, SET, { ticket: 7, newValue, hop: 'owner' })
       writeFrame(frames, 5, CATCH_UP, 1.5)
       writeFrame(frames, 6, PING, undefined)
     }))
     await settled()
-    const { group, key, bytes, ttl, tags, format } = replacement
+    const { group, key, bytes, ttl, tags, format } = newValue
     expect(asked).to.deep.equal([
       ['far', 'grüppe', '', 'moved'], ['far', 5, { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, 'forwarded'], ['far', 6, { kind: 'all', group: 'g' }],
       ['far', 7, { group, key, bytes, ttl, tags, format }, 'owner'], ['far', 2]

@@ -10,7 +10,7 @@ import { MissedRemovals } from '../../../../src/invalidation/missed-removals.js'
 import { CacheGroup } from '../../../../src/read/cache-group.js'
 import { Network } from '../../../../src/rpc/network.js'
 import { Peer } from '../../../../src/rpc/peer.js'
-import { FORGET } from '../../../../src/rpc/messages/invalidation.js'
+import { INVALIDATE } from '../../../../src/rpc/messages/invalidation.js'
 import { all, nothing, patch } from '../../patch.js'
 import type { Mutation } from '../scenario.js'
 import * as removals from '../scenarios/removals.js'
@@ -29,12 +29,12 @@ function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () =>
   })
 }
 
-/** The owner forgets when all others have. */
-function forgetsLast (): () => void {
+/** The owner invalidates when all others have. */
+function invalidatesLast (): () => void {
   const late: Array<() => void> = []
   return duringCoordinator('remove',
     () => patch(CacheGroup<unknown>, 'invalidate', original => function (this: CacheGroup<unknown>, removal) { late.push(() => { original.call(this, removal) }) }),
-    () => { for (const forget of late.splice(0)) forget() })
+    () => { for (const invalidate of late.splice(0)) invalidate() })
 }
 
 /** `cache.removeByTag` is a removal for each group, the last derived one first. */
@@ -65,7 +65,7 @@ export const mutations: readonly Mutation[] = [
     apply: () => all(
       patch(Network, 'holders', () => () => new Map()),
       patch(Peer, 'call', original => function (this: Peer, message, question, options) {
-        return original.call(this, message, question, message.type === FORGET.type ? { timeout: 200 } : options)
+        return original.call(this, message, question, message.type === INVALIDATE.type ? { timeout: 200 } : options)
       } as typeof original)
     )
   },
@@ -95,7 +95,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the owner invalidates its value last',
     scenario: removals.getDuringRemoval,
-    apply: forgetsLast
+    apply: invalidatesLast
   },
   {
     name: 'a set does not invalidate first',

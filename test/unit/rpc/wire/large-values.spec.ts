@@ -79,7 +79,7 @@ describe('a large value', () => {
   it('is set in parts as well', async () => {
     const seen: Buffer[] = []
     const pair = await startRpcPair({ far: { set: async (_peer, _ticket, { bytes }) => { seen.push(Buffer.from(bytes)); return 0 } } })
-    await pair.near.network.peer(FAR).call(SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes: large(3), ttl: 5, tags: [], format: 'messagepack' }, hop: 'owner' })
+    await pair.near.network.peer(FAR).call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes: large(3), ttl: 5, tags: [], format: 'messagepack' }, hop: 'owner' })
     expect(seen.map(bytes => bytes.equals(large(3)))).to.deep.equal([true])
     expect(pair.far.network.holders().has(NEAR.toString())).to.equal(true)
   })

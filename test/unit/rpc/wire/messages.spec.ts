@@ -10,14 +10,14 @@ import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
-import { CATCH_UP, FORGET, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { GET_MANY } from '../../../../src/rpc/messages/read.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { FrameBody } from '../../../../src/rpc/messages/message.js'
 import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
-import type { Announced, Hop, Removal, Replacement } from '../../../../src/rpc/wire/removal.js'
+import type { Announced, Hop, Removal, NewValue } from '../../../../src/rpc/wire/removal.js'
 import * as fc from 'fast-check'
 
 const name = fc.string({ unit: 'binary', maxLength: 40 })
@@ -27,7 +27,7 @@ const removal: fc.Arbitrary<Removal> = fc.oneof(
   fc.record({ kind: fc.constant('all' as const), group: name }))
 const hop = fc.constantFrom<Hop>('owner', 'forwarded')
 const ticket = fc.maxSafeNat()
-const replacement: fc.Arbitrary<Replacement> = fc.record({
+const newValue: fc.Arbitrary<NewValue> = fc.record({
   group: name,
   key: name,
   bytes: fc.oneof(fc.uint8Array({ maxLength: 50 }), fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))).map(bytes => Buffer.from(bytes)),
@@ -112,10 +112,10 @@ describe('frames of removals', () => {
   })
 
   it('come out as they went in', () => {
-    fc.assert(fc.property(removal, hop, ticket, replacement, (removal, hop, ticket, replacement) => {
+    fc.assert(fc.property(removal, hop, ticket, newValue, (removal, hop, ticket, newValue) => {
       expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) }))).to.deep.equal({ hop, ticket, removal })
-      expect(readFrame(FORGET, frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket, removal }) }))).to.deep.equal({ ticket, removal })
-      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, replacement, hop }) }))).to.deep.equal({ hop, ticket, replacement })
+      expect(readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) }))).to.deep.equal({ ticket, removal })
+      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) }))).to.deep.equal({ hop, ticket, newValue })
     }))
     fc.assert(fc.property(fc.array(fc.record({ ticket, removal }), { maxLength: 8 }), missed => {
       expect(readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed) }))).to.deep.equal(missed)
@@ -127,9 +127,9 @@ describe('frames of removals', () => {
     const [ticketHex, keysHex] = ['433fffffffffffff', '00' + '0167' + '0002' + '0003' + '6bc3a9' + '0000']
     const keys: Removal = { kind: 'keys', group: 'g', keys: ['ké', ''] }
     expect(hex(frames => { writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' }) })).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
-    expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } }) })).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
-    expect(hex(frames => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
-    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
+    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } }) })).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
+    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
+    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
       .to.equal('0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
     expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('06' + '00000001' + '00000102')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, [{ ticket: Number.MAX_SAFE_INTEGER, removal: keys }, { ticket: 1, removal: { kind: 'all', group: '' } }]) })).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
@@ -153,12 +153,12 @@ describe('frames of removals', () => {
     const body = fc.oneof(
       fc.uint8Array({ maxLength: 60 }),
       // a frame with one byte changed, put in or left out is the interesting one
-      fc.record({ removal, ticket, hop, replacement, which: fc.nat({ max: 3 }), at: fc.nat({ max: 80 }), change: fc.constantFrom('set', 'insert', 'delete'), byte: fc.nat({ max: 255 }) })
-        .map(({ removal, ticket, hop, replacement, which, at, change, byte }) => {
+      fc.record({ removal, ticket, hop, newValue, which: fc.nat({ max: 3 }), at: fc.nat({ max: 80 }), change: fc.constantFrom('set', 'insert', 'delete'), byte: fc.nat({ max: 255 }) })
+        .map(({ removal, ticket, hop, newValue, which, at, change, byte }) => {
           const writers: Array<(frames: FrameWriter) => void> = [
             frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) },
-            frames => { writeFrame(frames, 1, FORGET, { ticket, removal }) },
-            frames => { writeFrame(frames, 1, SET, { ticket, replacement, hop }) },
+            frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) },
+            frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) },
             frames => { writeFrame(frames, 1, MISSED, [{ ticket, removal }, { ticket, removal }]) }
           ]
           const rest = [...frameOf(writers[which] as (frames: FrameWriter) => void).subarray(HEAD_BYTES)]
@@ -172,7 +172,7 @@ describe('frames of removals', () => {
       if (err !== undefined) expect(err).to.be.instanceOf(ProtocolViolationError)
       else expect(Buffer.from(frames.take().subarray()).subarray(4).toString('hex')).to.equal(frame.toString('hex'))
     }
-    const rewrites = [rewrite(REMOVE), rewrite(FORGET), rewrite(SET), rewrite(CATCH_UP), rewrite(PROBE), rewrite(MISSED)]
+    const rewrites = [rewrite(REMOVE), rewrite(INVALIDATE), rewrite(SET), rewrite(CATCH_UP), rewrite(PROBE), rewrite(MISSED)]
     fc.assert(fc.property(body, bytes => { for (const each of rewrites) each(bytes) }), { numRuns: 3_000 })
   })
 
@@ -180,7 +180,7 @@ describe('frames of removals', () => {
     const frame = (keyBytes: number): Removal => ({ kind: 'keys', group: 'g', keys: Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(keyBytes, 'x')) })
     for (const [removal, isTooLong] of [[frame(MAX_REMOVAL_BYTES / 64 - 10), false], [frame(MAX_REMOVAL_BYTES / 64 - 1), true]] as const) {
       const ways = [
-        () => readFrame(FORGET, frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket: 1, removal }) })),
+        () => readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal }) })),
         () => readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal, hop: 'owner' }) }))
       ]
       for (const each of ways) expect(thrownBy(each) instanceof ProtocolViolationError).to.equal(isTooLong)
@@ -189,32 +189,32 @@ describe('frames of removals', () => {
 
   it('with a ticket that is no whole number below 2⁵³ are a protocol violation', () => {
     for (const ticket of [-1, -0, 0.5, NaN, Infinity, -Infinity, 2 ** 53]) {
-      const frame = frameOf(frames => { writeFrame(frames, 1, FORGET, { ticket, removal: { kind: 'all', group: 'g' } }) })
-      expect(() => readFrame(FORGET, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
+      const frame = frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal: { kind: 'all', group: 'g' } }) })
+      expect(() => readFrame(INVALIDATE, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
     }
   })
 
   it('[long] carry the largest value under the longest names', () => {
-    const largest: Replacement = {
+    const largest: NewValue = {
       group: 'g'.repeat(MAX_NAME_BYTES), key: 'k'.repeat(MAX_KEY_BYTES), bytes: Buffer.alloc(MAX_VALUE_BYTES), ttl: 5, tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)), format: 'f'.repeat(MAX_NAME_BYTES)
     }
-    const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, replacement: largest, hop: 'owner' }) })
+    const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: largest, hop: 'owner' }) })
     expect(frame.length).to.equal(MAX_FRAME_BYTES)
-    expect(readFrame(SET, frame).replacement.bytes.length).to.equal(MAX_VALUE_BYTES)
+    expect(readFrame(SET, frame).newValue.bytes.length).to.equal(MAX_VALUE_BYTES)
   })
 
   it('that cannot be written leave the writer as it was', () => {
     const frames = new FrameWriter()
-    const good: Replacement = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
+    const good: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
     const bad: Array<() => void> = [
-      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
-      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') } }) },
-      () => { writeFrame(frames, 1, FORGET, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) } }) },
+      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
+      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') } }) },
+      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) } }) },
       () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }) },
       () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'all', group: 'é'.repeat(128) }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, replacement: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) }, hop: 'owner' }) }
+      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') }, hop: 'owner' }) },
+      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) }, hop: 'owner' }) }
     ]
     for (const write of bad) expect(write).to.throw(RangeError)
     expect(frames.byteLength).to.equal(0)
