@@ -95,7 +95,7 @@ describe('the command line', function () {
     const cases: Array<[string[], Record<string, string>, RegExp]> = [
       [['status', '--url', dead], {}, /cannot be reached: ECONNREFUSED/],
       [['status', '--url', stranger.url], {}, /is not the HTTP server of a groupcache member/],
-      [['status', '--url', rude.url], {}, /is not the HTTP server of a groupcache member: it answered 500/],
+      [['status', '--url', rude.url], {}, /is not the HTTP server of a groupcache member: it responded with 500/],
       [['status', '--url', member.url], { GROUPCACHE_TOKEN: 'a-wrong-token-of-tests' }, /denied access: the token is wrong/],
       [['remove', 'default', 'k', '--url', member.url], {}, /denied access: a token is needed/],
       [['owner', 'nosuch', 'k', '--url', member.url], {}, /NoSuchGroup/],
