@@ -1,7 +1,6 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { CLAIM, GET_MANY, HOW_OLD, KEYS, SETTLE, TAKE_MANY, WAITS } from '../rpc/messages/read.js'
-import { nothingFound } from '../rpc/wire/found-values.js'
+import { CLAIM, HOW_OLD, KEYS, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { ageOfOwned } from './locate.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { CacheGroup } from './cache-group.js'
@@ -9,9 +8,6 @@ import type { CacheGroup } from './cache-group.js'
 /** @param groupOf - throws GroupNotFoundError */
 export function handleReads (answerers: Answerers, groupOf: (name: string) => CacheGroup<unknown>): void {
   answerers
-    // a member of version 0.1 then asks for the keys with a GET
-    .on(GET_MANY, (_peer, { keys }) => nothingFound(keys.length))
-    .on(TAKE_MANY, (_peer, { keys }) => nothingFound(keys.length))
     .on(CLAIM, (peer, { group, key, number }, stream) => {
       groupOf(group).doubtOwner(key)
       return groupOf(group).claims.grant(key, peer, stream, number)

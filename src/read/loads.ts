@@ -28,7 +28,7 @@ const TOUCH_TIMEOUT = 1_000
 export class NotMadeError extends Error {}
 
 interface OwnLoad<V> extends LoadTask<V> {
-  /** Of a load in place of the owner: the lease under which the value may be kept; see {@link Other.touch}. */
+  /** Of a load in place of the owner: the lease under which the value may be kept; see {@link Peer.touch}. */
   contact: Promise<Lease | 'dead' | 'lost'> | undefined
 }
 

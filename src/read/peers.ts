@@ -3,7 +3,7 @@
 import type { Member } from '../api/types/group.js'
 import type { ReadFence } from '../invalidation/read-fence.js'
 import type { Remover } from '../invalidation/remover.js'
-import type { Others } from '../rpc/port.js'
+import type { Network } from '../rpc/network.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { Content } from '../store/types.js'
 import type { GroupTransfer } from '../transfer/group-transfer.js'
@@ -89,7 +89,7 @@ export interface Peers {
   readonly self: string
   readonly members: MemberList
   readonly ring: KeyOwners
-  readonly network: Pick<Others, 'peer' | 'waiting'>
+  readonly network: Pick<Network, 'peer' | 'waiting'>
   readonly fence: ReadFence
   readonly removals: Remover
   /** Called once, while the group is constructed. */

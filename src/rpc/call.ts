@@ -6,13 +6,11 @@ import { toError } from './wire/remote-failure.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
 import type { Failure } from './wire/frames.js'
-import type { GetReceiver } from './port.js'
 import type { Message } from './messages/message.js'
 import type { Outbox } from './outbox.js'
 
 export class Call<Question, Answer> extends PendingRequest {
   readonly kind: Message<Question, Answer>
-  readonly waits: GetReceiver['waits']
   readonly #question: Question
   readonly #answer = Promise.withResolvers<Answer>()
   readonly answer = this.#answer.promise
@@ -20,7 +18,6 @@ export class Call<Question, Answer> extends PendingRequest {
   constructor (message: Message<Question, Answer>, question: Question) {
     super()
     this.kind = message
-    this.waits = message.waits
     this.#question = question
   }
 

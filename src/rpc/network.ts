@@ -13,7 +13,6 @@ import { Reachability } from '../cluster/membership/reachability.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer } from './peer.js'
 import type { ReachabilityInit } from '../cluster/membership/reachability.js'
-import type { Others } from './port.js'
 import type { Probed } from './messages/cluster.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
@@ -40,7 +39,7 @@ const STREAM_LIMITS = { maxInboundStreams: 8, maxOutboundStreams: 8 }
 /** Below this number of peers, none is evicted. */
 const FEW = 64
 
-export class Network implements Others {
+export class Network {
   readonly reach: Reachability
   readonly #relay: Relay | undefined
   readonly #init: NetworkInit
@@ -160,7 +159,7 @@ export class Network implements Others {
   /**
    * Peers that count on being notified of removals, by id, each with the latest {@link Clock.now} until which it does.
    */
-  holders (): Map<string, number> {
+  holders (): ReadonlyMap<string, number> {
     const now = this.#init.clock.now()
     const holders = new Map<string, number>()
     for (const { id, notifiedUntil } of this.#pruneActive()) if (notifiedUntil > now) holders.set(id, notifiedUntil)

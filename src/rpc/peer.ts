@@ -6,26 +6,43 @@ import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } fro
 import { rightAfter, within } from '../util/clock.js'
 import { PING, PROBE } from './messages/cluster.js'
 import { Link } from './link.js'
-import { LargePacketsLostError } from './port.js'
 import { Responder } from './responder.js'
 import { Call } from './call.js'
 import { PendingGet } from './pending-get.js'
 import { RequestQuota } from './request-quota.js'
 import type { LinkSettings } from './link.js'
 import type { Dialler } from './dialler.js'
-import type { CallOptions, FetchOptions, GetReceiver, Other } from './port.js'
+import type { GetReceiver } from './pending-get.js'
 import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
 import type { Message } from './messages/message.js'
 import type { Probed } from './messages/cluster.js'
 import type { PeerId, Stream } from '@libp2p/interface'
-import type { PendingRequest } from './pending-request.js'
+import type { PendingRequest, SilenceLimit } from './pending-request.js'
 import type { RequestQuotas } from './request-quota.js'
 import type { ResponderSettings } from './responder.js'
 import type { Reachability } from '../cluster/membership/reachability.js'
+import type { Abortable } from '../util/abort-signal.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 const CLOSING_TIME = 200
+
+/** The network between a peer and this node loses large packets, and the message would need them. */
+export class LargePacketsLostError extends PeerUnreachableError {}
+
+export interface CallOptions {
+  /** Milliseconds after which the request rejects with AbortError. @default for as long as the peer is there */
+  timeout?: number | undefined
+  /** Asks the peer even if it was given up. @default as the kind of request says */
+  evenIfGivenUp?: true | undefined
+}
+
+export interface FetchOptions extends Pick<CallOptions, 'timeout'> {
+  /** The caller that wants the value. When it aborts, the peer is notified that nobody wants the value any more. */
+  caller?: Abortable | undefined
+  /** @default 'briefly' with a `timeout` */
+  waits?: SilenceLimit
+}
 
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings, ResponderSettings {
@@ -44,7 +61,7 @@ export interface PeerSettings extends LinkSettings, ResponderSettings {
   onSilent?: ((peer: Peer) => void) | undefined
 }
 
-export class Peer implements Other {
+export class Peer {
   readonly id: string
   readonly peerId: PeerId
   /** There was a connection to the peer, or a stream. */
@@ -96,14 +113,22 @@ export class Peer implements Other {
 
   // ---- asking the peer ----
 
-  /** See {@link Other.get}. */
-  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): PendingGet {
+  /**
+   * Asks for the values of 1 to MAX_PENDING_REQUESTS keys. Keys that lose their stream are sent once more. `receiver`
+   * may be called before this returns.
+   */
+  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): Pick<PendingGet, 'cancel'> {
     const request = new PendingGet(this.id, group, keys, ask, receiver)
     this.#send(request)
     return request
   }
 
-  /** See {@link Other.fetch}. */
+  /**
+   * As {@link get}, for one key and with a promise; undefined = a miss.
+   *
+   * Rejects with LoadError, CodecError or ValueTooLargeError when the peer could not produce the value, OverloadedError
+   * when too much waits, else with the reason why the peer could not be asked.
+   */
   fetch (
     group: string,
     key: string,
@@ -123,7 +148,7 @@ export class Peer implements Other {
     return promise
   }
 
-  /** See {@link Other.call}. */
+  /** Sends any request but a get. Rejects with the peer's error, or the reason why the peer could not be asked. */
   call<Question, Answer>(
     message: Message<Question, Answer>,
     question: Question,
@@ -146,7 +171,11 @@ export class Peer implements Other {
     return within(this.#settings.clock, timeout, asking, () => 'unheard' as const).catch(() => 'unheard')
   }
 
-  /** See {@link Other.touch}. */
+  /**
+   * Returns the lease for a value that was loaded instead of the peer: the one that contact with the peer gives.
+   * 'dead' = the peer is certainly dead. 'lost' = it can neither be reached nor is it dead for certain, so it might
+   * remove the value without our knowing.
+   */
   async touch (): Promise<Lease | 'dead' | 'lost'> {
     const known = this.lease ?? (this.isGone ? 'dead' : this.isSilent ? 'lost' : undefined)
     if (known !== undefined) return known
@@ -231,14 +260,10 @@ export class Peer implements Other {
 
   // ---- the state of contact ----
 
-  /** See {@link Other.isLegacy}. */
+  /** The peer runs version 0.1: by the protocol of a direct stream, or else by its member record. */
   get isLegacy (): boolean {
     const { open, via } = this.#link
     return open === undefined || via !== undefined ? this.#settings.isLegacy(this.id) : open.maxTags === FEW_TAGS
-  }
-
-  get maxTags (): number {
-    return this.#link.open?.maxTags ?? FEW_TAGS
   }
 
   /**

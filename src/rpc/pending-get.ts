@@ -9,10 +9,28 @@ import { toError } from './wire/remote-failure.js'
 import type { RpcTrace } from '../observability/tracing.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
-import type { Ask } from './wire/ask.js'
+import type { Ask, Value } from './wire/ask.js'
 import type { Failure } from './wire/frames.js'
-import type { GetReceiver } from './port.js'
 import type { Outbox } from './outbox.js'
+import type { SilenceLimit } from './pending-request.js'
+
+/** Takes the results of a get. For each key either `answered` or `failed` is called. No method may throw. */
+export interface GetReceiver {
+  /**
+   * @param value - undefined = a miss. Its bytes are a view of the received chunk: never overwritten, but not aligned,
+   * and whoever keeps them keeps the chunk
+   */
+  answered (index: number, value: Value | undefined): void
+  /** If the whole request fails, each open key gets the same error. */
+  failed (index: number, err: Error): void
+  /** Called after each run of results, in the same tick: usually once for each received chunk. */
+  flush (): void
+  /** The values are loaded together with others that are wanted in this tick: their requests are sent together. */
+  readonly isOneOfMany?: boolean
+  /** Only this peer can supply the values: ask even if the network loses large packets. A small value still arrives. */
+  readonly isOnlyThere?: boolean
+  readonly waits?: SilenceLimit
+}
 
 /** The states of a key. A cancelled key has been sent, and its id stays taken until the answer comes. */
 const WANTED = 0
@@ -21,7 +39,6 @@ const CLOSED = 2
 
 export class PendingGet extends PendingRequest {
   readonly kind: PendingRequest['kind']
-  readonly waits: GetReceiver['waits']
   readonly mayBeLarge: boolean
   readonly #group: string
   readonly #keys: readonly string[]
@@ -118,7 +135,7 @@ export class PendingGet extends PendingRequest {
 
 /** The name of a request in metrics. */
 function nameOf (ask: Ask, isMany: boolean): string {
-  if (ask.startsWith('moved')) return isMany ? 'take_many' : 'moved'
+  if (ask === 'moved') return isMany ? 'take_many' : 'moved'
   return ask === 'look' ? ask : isMany ? 'get_many' : 'get'
 }
 

@@ -4,12 +4,17 @@ import { ProtocolViolationError } from '../api/errors.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
 import type { Failure } from './wire/frames.js'
-import type { GetReceiver } from './port.js'
 import type { Message } from './messages/message.js'
 import type { Outbox } from './outbox.js'
 
 /** The low bits of an id are the index of a key in its request, so no key needs an entry of its own in any table. */
 export const INDEX_BITS = 14
+
+/**
+ * How long a peer may be silent before a get goes elsewhere; see watchdog.ts. 'briefly' if the get has already waited
+ * for another member in vain; undefined = until the peer is given up.
+ */
+export type SilenceLimit = 'briefly' | 'long' | undefined
 
 export abstract class PendingRequest {
   /** The id of its first answer. Assigned when it is sent. */
@@ -26,8 +31,7 @@ export abstract class PendingRequest {
   onUnanswered: ((request: PendingRequest, err: Error) => void) | undefined
   /** The limits that apply to it, and its name in metrics. */
   abstract readonly kind: Pick<Message<never, unknown>, 'name' | 'quota' | 'isUrgent' | 'isSince13'>
-  /** See {@link GetReceiver.waits}. */
-  abstract readonly waits: GetReceiver['waits']
+  waits: SilenceLimit
   /** See {@link GetReceiver.isOneOfMany}. */
   isOneOfMany = false
   /** Whether a peer that was given up is asked all the same. */

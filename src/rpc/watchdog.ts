@@ -5,7 +5,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { LEASE } from '../util/constants.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { Contact } from './contact.js'
-import type { GetReceiver } from './port.js'
+import type { SilenceLimit } from './pending-request.js'
 
 /** The asking end of the stream. */
 export interface Watched {
@@ -61,7 +61,7 @@ export class Watchdog {
   }
 
   /** Whether the peer has been silent for longer than a request waits, so that its caller should go elsewhere. */
-  isOverdue (waits: GetReceiver['waits']): boolean {
+  isOverdue (waits: SilenceLimit): boolean {
     return this.#silentSince > this.quietSince && (waits === 'briefly' || (waits === 'long' && this.#isLong))
   }
 

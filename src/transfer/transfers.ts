@@ -8,7 +8,7 @@
 
 import { pause } from '../util/clock.js'
 import { HANDED_OVER_TTL, LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
-import { LEGACY_TRANSFERS, OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
+import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { Receiver } from './receiver.js'
 import { ReplicaLeases } from './replica-leases.js'
@@ -51,7 +51,6 @@ export class Transfers {
       .on(WARM_UP, (peer, { group, keys }) => {
         if (this.context.isPredecessor(peer)) void this.context.groups.get(group)?.transfer.previous.warmUp(keys)
       })
-    for (const message of LEGACY_TRANSFERS) answerers.on(message, () => {})
   }
 
   stop (): void {

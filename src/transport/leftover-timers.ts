@@ -16,7 +16,7 @@ export function leftoverTimers ({
   pubsub,
   addressManager
 }: Pick<GroupcacheComponents, 'pubsub' | 'addressManager'>): () => void {
-  // gossipsub rekeys `status` when it stops; until then this object holds the timer of the latest heartbeat
+  // gossipsub replaces `status` when it stops; until then this object holds the timer of the latest heartbeat
   const { status } = pubsub as unknown as Gossipsub
   const addresses = (addressManager as unknown as Partial<Addresses>)._updatePeerStoreAddresses
   return () => {

@@ -5,7 +5,7 @@
 // Its socket also keeps the process running, which only the node's server should do: a script that calls `unref()` has
 // to end.
 //
-// The package has no options for that. So this file parses incoming packets itself, and rekeys a method and a
+// The package has no options for that. So this file parses incoming packets itself, and replaces a method and a
 // listener. It leaves these two alone if they are not as expected.
 
 import { MAX_PACKET_PARTS } from '../util/constants.js'

@@ -3,7 +3,7 @@
 // megabytes before its protocol is chosen. This file also fixes one bug: a stream that is opened just when its
 // connection closes throws where nobody can catch it, which ends the process.
 //
-// libp2p has no options for that. So this file sets and rekeys properties of each connection's objects, if their
+// libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their
 // internals are as expected. Otherwise, with another muxer for example, it touches nothing.
 
 import { MAX_CONNECTION_BYTES } from '../util/constants.js'

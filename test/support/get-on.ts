@@ -2,7 +2,7 @@
 
 import { PendingGet } from '../../src/rpc/pending-get.js'
 import type { Abortable } from '../../src/util/abort-signal.js'
-import type { GetReceiver } from '../../src/rpc/port.js'
+import type { GetReceiver } from '../../src/rpc/pending-get.js'
 import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { Requester } from '../../src/rpc/requester.js'
 

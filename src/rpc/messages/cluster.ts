@@ -67,8 +67,11 @@ export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',
   type: 25,
-  write: (fields, day) => { fields.longBytes(day) },
-  read: fields => new Uint8Array(fields.longBytes()),
+  write: (fields, day) => {
+    fields.u32(day.length)
+    return new Uint8Array(day)
+  },
+  read: fields => new Uint8Array(fields.bytes(fields.u32())),
   answer: DONE
 }
 

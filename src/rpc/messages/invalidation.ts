@@ -17,7 +17,7 @@ export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
   type: 2,
   maxBytes: MAX_REMOVAL_BYTES - HEAD_BYTES,
   write: (fields, { hop, ticket, removal }) => { writeRemoval(fields.u8(HOPS.indexOf(hop)).f64(ticket), removal) },
-  read: fields => ({ hop: readHop(fields), ...readAnnounced(fields) }),
+  read: fields => ({ hop: fields.oneOf(HOPS), ...readAnnounced(fields) }),
   answer: DIGEST,
   quota: 'requests',
   subject: ({ removal: { group } }) => ({ group })
@@ -40,7 +40,7 @@ export const SET: Message<Setting, number> = {
   // the value's bytes are a view of the frame: copy them to keep them
   read: fields => {
     const format = fields.shortText()
-    const hop = readHop(fields)
+    const hop = fields.oneOf(HOPS)
     const ticket = readTicket(fields)
     const ttl = ttlOf(fields.u32())
     const group = fields.shortText()
@@ -209,11 +209,4 @@ function readRemoval (fields: FieldReader): Removal {
     case Kind.all: return { kind: 'all', group }
     default: throw new ProtocolViolationError(`a removal of the unknown kind ${kind}`)
   }
-}
-
-function readHop (fields: FieldReader): Hop {
-  const code = fields.u8()
-  const hop = HOPS[code]
-  if (hop === undefined) throw new ProtocolViolationError(`a removal with the unknown hop ${code}`)
-  return hop
 }

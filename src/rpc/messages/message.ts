@@ -1,8 +1,9 @@
 // How a kind of request between members is declared, written and read. The other files of this folder declare the kinds
 // of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
 //
-// To add a kind: 1. declare it; 2. answer it: `answers.on(KIND, …)` in cluster/ring-core.ts;
-// 3. ask: `peer.call(KIND, question)`. A member of the last release ends the stream when it gets an unknown kind.
+// To add a kind: 1. declare it; 2. answer it: `answerers.on(KIND, …)`, next to the other handlers of its area;
+// 3. ask: `peer.call(KIND, question)`. A member of version 0.1 ends the stream when it gets an unknown kind, so set
+// `isSince13`.
 
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
@@ -18,10 +19,10 @@ export interface FrameBody<T> {
   /** A longer body is refused. @default as long as a frame may be */
   readonly maxBytes?: number
   /**
-   * @returns bytes to send after the fields, or an array of parts that rekeys the fields; neither is copied here
+   * @returns bytes to send after the fields; see {@link FrameWriter} for whether they are copied
    * @throws RangeError when it does not fit; nothing is sent then
    */
-  write (fields: FieldWriter, value: T): Uint8Array | readonly Uint8Array[] | undefined | void
+  write (fields: FieldWriter, value: T): Uint8Array | void
   /** Must read the whole body: leftover bytes end the stream. @throws ProtocolViolationError */
   read (fields: FieldReader): T
   /** For answers: receives the lease under which the asker may keep copies. */
@@ -54,8 +55,6 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    * New in version 1.3: a call to a member of the last release sends nothing, and fails with UnsupportedProtocolError.
    */
   readonly isSince13?: true
-  /** See GetReceiver.waits in rpc/port.ts. */
-  readonly waits?: 'briefly'
   /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
   withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
   /** The group and key to name in errors. */
@@ -93,22 +92,9 @@ const scratch = new FieldWriter()
  * written then
  */
 export function writeFrame<T> (frames: FrameWriter, id: number, content: Omit<FrameBody<T>, 'read'>, value: T): void {
-  frames.frame(content.type, id, ...partsOf(content, value, scratch.clear()))
-}
-
-/**
- * Serialises the question now, because the memory that it points to may be reused before the message is sent.
- * @param bytes - its approximate size
- */
-export function writtenNow<Q, A> (message: Message<Q, A>, question: Q, bytes: number): Message<Q, A> {
-  const parts = partsOf(message, question, new FieldWriter(bytes))
-  return { ...message, write: () => parts }
-}
-
-function partsOf<T> (content: Omit<FrameBody<T>, 'read'>, value: T, fields: FieldWriter): readonly Uint8Array[] {
-  const rest = content.write(fields, value)
-  if (rest === undefined) return [fields.bytes]
-  return rest instanceof Uint8Array ? [fields.bytes, rest] : rest
+  const rest = content.write(scratch.clear(), value)
+  if (rest === undefined) frames.frame(content.type, id, scratch.bytes)
+  else frames.frame(content.type, id, scratch.bytes, rest)
 }
 
 /** @throws ProtocolViolationError unless the frame is exactly one body of this type */
@@ -125,12 +111,6 @@ export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
   const value = content.read(fields)
   fields.end()
   return value
-}
-
-export function readWhether (fields: FieldReader): boolean {
-  const code = fields.u8()
-  if (code > 1) throw new ProtocolViolationError(`a byte of ${code}, expected 0 or 1`)
-  return code === 1
 }
 
 export function readTicket (fields: FieldReader): Ticket {

@@ -1,12 +1,9 @@
-// The requests about single keys and lists of keys, other than GET.
+// The requests about claims and keys, other than GET.
 
-import { MAX_BATCH_KEYS, MAX_SMALL_BYTES } from '../../util/constants.js'
+import { MAX_SMALL_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { stringsOf } from '../../store/ascii-keys.js'
-import { FoundValues } from '../wire/found-values.js'
-import { MAX_UNCUT_BYTES, readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
-import { WHETHER, answer, readTicket, readWhether } from './message.js'
-import type { KeyList } from '../../store/ascii-keys.js'
+import { readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
+import { WHETHER, answer, readTicket } from './message.js'
 import type { NewValue } from '../wire/removal.js'
 import type { Message } from './message.js'
 
@@ -49,7 +46,7 @@ export const SETTLE: Message<Settlement, boolean> = {
   },
   // the value's bytes are a view of the frame, as in a SET
   read: fields => {
-    const [group, id, isMade] = [fields.shortText(), readTicket(fields), readWhether(fields)]
+    const [group, id, isMade] = [fields.shortText(), readTicket(fields), fields.oneOf([false, true])]
     if (!isMade) return { group, id }
     const [ttl, format, tags] = [ttlOf(fields.u32()), fields.shortText(), readTags(fields)]
     return { group, id, made: { ttl, format, tags, bytes: readBytes(fields) } }
@@ -91,33 +88,6 @@ export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
     }
   )
 }
-
-/**
- * Asks the owner of many keys for the values that it has in memory. The asker then uses GET for values that must be
- * loaded or are too long. The keys together are no longer than a GET may be.
- */
-export const GET_MANY: Message<{ readonly group: string, readonly keys: KeyList }, FoundValues> = {
-  name: 'get_many',
-  type: 22,
-  maxBytes: MAX_UNCUT_BYTES,
-  write: (fields, { group, keys }) => { fields.shortText(group).texts(stringsOf(keys)) },
-  read: fields => ({ group: fields.shortText(), keys: fields.texts(MAX_BATCH_KEYS) }),
-  answer: {
-    ...answer<FoundValues>((fields, { format, count, blocks }) => {
-      fields.shortText(format).u16(count)
-      return blocks.length === 1 ? blocks[0] : Buffer.concat(blocks)
-    }, fields => FoundValues.read(fields.shortText(), fields.u16(), fields.rest()), MAX_UNCUT_BYTES),
-    onLease: (found, lease) => { found.lease = lease }
-  },
-  quota: 'requests',
-  awaitsCatchUp: true,
-  waits: 'briefly',
-  mayBeLarge: () => true,
-  subject: ({ group }) => ({ group })
-}
-
-/** As {@link GET_MANY}, but a new owner asks a former one for the values that it still has. */
-export const TAKE_MANY: typeof GET_MANY = { ...GET_MANY, name: 'take_many', type: 23 }
 
 export interface KeyOfGroup { readonly group: string, readonly key: string }
 

@@ -1,8 +1,7 @@
 // The requests that move values and ring positions between members.
 
 import { MAX_NAME_BYTES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../api/errors.js'
-import { readKeys } from '../wire/frames.js'
+import { readKeys, writeKeys } from '../wire/frames.js'
 import { DONE, WHETHER, answer, done, readTicket } from './message.js'
 import type { Lease } from '../../store/lease.js'
 import type { FieldReader } from '../wire/field-reader.js'
@@ -42,10 +41,10 @@ export const OFFER: Message<Offer, Receipt> = {
   name: 'offer',
   type: 40,
   write: (fields, { id, group, role }) => { fields.f64(id).shortText(group).u8(ROLES.indexOf(role)) },
-  read: fields => ({ id: readTicket(fields), group: fields.shortText(), role: readOneOf(fields, ROLES) }),
+  read: fields => ({ id: readTicket(fields), group: fields.shortText(), role: fields.oneOf(ROLES) }),
   answer: answer(
     (fields, { outcome, refused, epoch }) => { writeNumbers(fields.u8(OUTCOMES.indexOf(outcome)).f64(epoch), refused) },
-    fields => ({ outcome: readOneOf(fields, OUTCOMES), epoch: readTicket(fields), refused: readNumbers(fields) })
+    fields => ({ outcome: fields.oneOf(OUTCOMES), epoch: readTicket(fields), refused: readNumbers(fields) })
   ),
   quota: 'requests',
   isSince13: true,
@@ -94,7 +93,7 @@ export const PULL: Message<Pull, Pulled> = {
     }, fields => ({
       unheard: readNumbers(fields),
       inProgress: readNumbers(fields),
-      holding: readOneOf(fields, HOLDINGS),
+      holding: fields.oneOf(HOLDINGS),
       format: fields.shortText(),
       records: fields.rest()
     })),
@@ -111,10 +110,7 @@ export const PULL: Message<Pull, Pulled> = {
 export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly string[] }, void> = {
   name: 'warm_up',
   type: 42,
-  write: (fields, { group, keys }) => {
-    fields.shortText(group).u16(keys.length)
-    for (const key of keys) fields.text(key)
-  },
+  write: (fields, { group, keys }) => { writeKeys(fields.shortText(group), keys) },
   read: fields => ({ group: fields.shortText(), keys: readKeys(fields) }),
   answer: DONE,
   quota: 'requests',
@@ -135,29 +131,6 @@ function readNumbers (fields: FieldReader): number[] {
   for (let left = fields.u32(); left > 0; left--) numbers.push(readTicket(fields))
   return numbers
 }
-
-function readOneOf<T> (fields: FieldReader, choices: readonly T[]): T {
-  const code = fields.u8()
-  const choice = choices[code]
-  if (choice === undefined) throw new ProtocolViolationError(`a code of ${code}, expected less than ${choices.length}`)
-  return choice
-}
-
-/** Declares a transfer request of version 0.1. Its question is skipped, and its answer is a fixed refusal. */
-function refused (name: string, type: number, refusal: readonly number[]): Message<void, void> {
-  const skip = (fields: FieldReader): void => { fields.rest() }
-  return { name, type, write: () => {}, read: skip, answer: answer(() => Uint8Array.from(refusal), skip) }
-}
-
-/** To a member of version 0.1, this answer means that the receiver cannot keep any values now. */
-const KEEPS_NOTHING = new Array<number>(12).fill(0)
-
-export const LEGACY_TRANSFERS = [
-  refused('copy', 20, KEEPS_NOTHING),
-  refused('give', 24, KEEPS_NOTHING),
-  // an empty list of values
-  refused('held', 26, [1, 0, 0, 0, 0])
-]
 
 // These requests decide who takes a stopping member's position on the ring: see transfer/succession.ts.
 

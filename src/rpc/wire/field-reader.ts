@@ -1,10 +1,8 @@
 // Reads the fields of a frame one after the other, and never past its end.
 
-import { isAscii, isUtf8 } from 'node:buffer'
+import { isUtf8 } from 'node:buffer'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { AsciiKeys } from '../../store/ascii-keys.js'
 import { ASCII_END } from './field-writer.js'
-import type { KeyList } from '../../store/ascii-keys.js'
 
 /**
  * The short text that was read last. Mostly the next frame names the same group or format, and comparing is faster
@@ -65,44 +63,24 @@ export class FieldReader {
     return this.#text(this.#frame.length - this.#at)
   }
 
-  /** Bytes behind their length in 32 bits: a view, to be copied if they are kept. */
-  longBytes (): Uint8Array {
-    const bytes = this.u32()
-    return new Uint8Array(this.#frame.buffer, this.#frame.byteOffset + this.#take(bytes), bytes)
+  /** A byte that is an index into `choices`. */
+  oneOf<T> (choices: readonly T[]): T {
+    const code = this.u8()
+    const choice = choices[code]
+    if (choice === undefined) {
+      throw new ProtocolViolationError(`a code of ${code}, expected less than ${choices.length}`)
+    }
+    return choice
   }
 
-  /**
-   * Reads a 16-bit count, each text's length in code units (16 bits each), and then all texts joined into one.
-   * @param most - a higher count is refused
-   */
-  texts (most: number): KeyList {
-    const count = this.u16()
-    if (count === 0 || count > most) {
-      throw new ProtocolViolationError(`${count} texts in a frame, expected 1 to ${most}`)
-    }
-    const lengths = this.#take(2 * count)
-    const frame = this.#frame
-    const starts = new Array<number>(count + 1)
-    let units = starts[0] = 0
-    for (let i = 0; i < count; i++) {
-      starts[i + 1] = units += ((frame[lengths + 2 * i] as number) << 8) | (frame[lengths + 2 * i + 1] as number)
-    }
-    const bytes = this.u32()
-    const joined = frame.subarray(this.#at, this.#at + bytes)
-    if (bytes === units && isAscii(joined)) {
-      this.#take(bytes)
-      return new AsciiKeys(joined, starts)
-    }
-    const all = this.#text(bytes)
-    if (units !== all.length) {
-      throw new ProtocolViolationError(`texts of ${units} code units in all, expected ${all.length}`)
-    }
-    return Array.from({ length: count }, (_, i) => all.slice(starts[i], starts[i + 1]))
+  /** A view, to be copied if it is kept. */
+  bytes (length: number): Buffer {
+    return this.#frame.subarray(this.#take(length), this.#at)
   }
 
   /** All that is left: a view, to be copied if it is kept. */
   rest (): Buffer {
-    return this.#frame.subarray(this.#take(this.#frame.length - this.#at))
+    return this.bytes(this.#frame.length - this.#at)
   }
 
   /** Where the next field begins. */

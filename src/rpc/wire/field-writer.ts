@@ -21,13 +21,8 @@ function writeText (buffer: Buffer, text: string, at: number): number {
 const FIRST_BYTES = 128
 
 export class FieldWriter {
-  #buffer: Buffer
+  #buffer = Buffer.allocUnsafe(FIRST_BYTES)
   #end = 0
-
-  /** @param bytes - the expected size */
-  constructor (bytes = FIRST_BYTES) {
-    this.#buffer = Buffer.allocUnsafe(bytes)
-  }
 
   /** What was written: a view. */
   get bytes (): Buffer {
@@ -78,34 +73,6 @@ export class FieldWriter {
     this.#reserve(2 + text.length * 3)
     const bytes = writeText(this.#buffer, text, this.#end + 2)
     this.#end = this.#buffer.writeUInt16BE(bytes, this.#end) + bytes
-    return this
-  }
-
-  /** Bytes behind their length in 32 bits. */
-  longBytes (bytes: Uint8Array): this {
-    this.u32(bytes.byteLength).#reserve(bytes.byteLength)
-    this.#buffer.set(bytes, this.#end)
-    this.#end += bytes.byteLength
-    return this
-  }
-
-  /**
-   * Writes many texts as one: see {@link FieldReader.texts}. Writing and reading each separately takes three times as
-   * long.
-   */
-  texts (texts: readonly string[]): this {
-    const all = texts.join('')
-    this.#reserve(6 + 2 * texts.length + 3 * all.length)
-    const buffer = this.#buffer
-    let at = buffer.writeUInt16BE(texts.length, this.#end)
-    for (const { length } of texts) {
-      buffer[at] = length >>> 8
-      buffer[at + 1] = length
-      at += 2
-    }
-    const bytes = buffer.write(all, at + 4)
-    buffer.writeUInt32BE(bytes, at)
-    this.#end = at + 4 + bytes
     return this
   }
 

@@ -79,20 +79,9 @@ export const MAX_UNCUT_BYTES = 68 * 1024
 /** Bytes of a long frame in each PART but the last. With its headers, a PART fits into one Noise message. */
 export const PIECE_BYTES = 60 * 1024
 
-/** By their codes in a GET. */
-export const ASKS: readonly Ask[] = [
-  'get',
-  'forwarded',
-  'moved',
-  'moved 1',
-  'moved 2',
-  'moved 3',
-  'look',
-  'outdated',
-  'load',
-  'reload',
-  'second'
-]
+/** By their codes in a GET. Version 0.1 has four codes for 'moved', which allow asking earlier owners in turn. */
+export const ASKS: readonly Ask[] =
+  ['get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second']
 
 export function typeOf (frame: Buffer): number {
   return frame.readUInt8(0)
@@ -138,9 +127,7 @@ export function readGet (frame: Buffer): { ask: Ask, group: string, keys: string
     throw new ProtocolViolationError(`a GET of ${frame.length} bytes, expected at most ${MAX_UNCUT_BYTES}`)
   }
   const fields = new FieldReader(frame, HEAD_BYTES)
-  const code = fields.u8()
-  const ask = ASKS[code]
-  if (ask === undefined) throw new ProtocolViolationError(`a request with the unknown mode ${code}`)
+  const ask = fields.oneOf(ASKS)
   const group = fields.shortText()
   const keys = readKeys(fields)
   fields.end()

@@ -25,7 +25,8 @@ const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [conten
 const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.get, (frame, id) => {
     const { ask, group, keys } = readGet(frame)
-    return frames => { frames.get(id, ask, group, keys) }
+    // version 0.1 has several codes for this
+    return ask === 'moved' ? undefined : frames => { frames.get(id, ask, group, keys) }
   }],
   bare(FrameType.cancel),
   bare(FrameType.miss),

@@ -1,18 +1,16 @@
 // Frames as they should be, to begin with.
 
-import { FoundWriter } from '../../../src/rpc/wire/found-values.js'
 import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { MISSED, SET } from '../../../src/rpc/messages/invalidation.js'
 import type { Ask } from '../../../src/rpc/wire/ask.js'
-import type { FoundValues } from '../../../src/rpc/wire/found-values.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, NewValue } from '../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
 import * as messages from '../../../src/rpc/messages/all.js'
 
-const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated']
+const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'outdated']
 const HOPS: readonly Hop[] = ['owner', 'forwarded']
 const GROUPS = ['g', 'users', 'ü', 'nowhere']
 
@@ -58,25 +56,12 @@ const aSet = (random: Random): { hop: Hop, ticket: number, newValue: NewValue } 
 const aRemove = (random: Random): Announced & { hop: Hop } => ({ ...announced(random), hop: random.pick(HOPS) })
 const aKey = (random: Random): { group: string, key: string } => ({ group: random.pick(GROUPS), key: random.text() })
 
-/** With room behind each value, as where it lies. */
-function aFound (random: Random): FoundValues {
-  const found = new FoundWriter()
-  for (let left = random.int(6); left > 0; left--) {
-    const bytes = new Uint8Array(256)
-    const value = random.bytes(random.size(200))
-    bytes.set(value)
-    const isThere = random.chance(0.8) && found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, value.length, aTtl(random), tags(random), random.chance(0.5))
-    if (!isThere) found.none()
-  }
-  return found.finish(random.pick(['', 'json']))
-}
-
 type Declared = typeof messages
 type KindName = { [K in keyof Declared]: Declared[K] extends { answer: unknown, name: string } ? K : never }[keyof Declared]
 /** `isOpen`: later versions may add to it, so what is read is not written as the same bytes. */
 interface Samples<M extends { read: (...args: never[]) => unknown, answer: { read: (...args: never[]) => unknown } }> { question: (random: Random) => ReturnType<M['read']>, answer: (random: Random) => ReturnType<M['answer']['read']>, isOpen?: true }
 
-/** Questions and answers of each kind that messages.ts declares: without those of a new kind, this does not compile. */
+/** Questions and answers of each kind that rpc/messages/ declares: without those of a new kind, this does not compile. */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   REMOVE: { question: aRemove, answer: random => random.u32() },
   EXPIRE: { question: aRemove, answer: random => random.u32() },
@@ -86,8 +71,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   STORE: { question: aSet, answer: () => {} },
   CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
   SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }), answer: random => random.chance(0.5) },
-  GET_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
-  TAKE_MANY: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: aFound },
   HOW_OLD: { question: aKey, answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) } },
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
   KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },

@@ -4,15 +4,14 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { digestOf } from '../../../src/invalidation/notifier.js'
 import type { Lease } from '../../../src/store/lease.js'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
-import type { Other, Others } from '../../../src/rpc/port.js'
+import type { RemovalNetwork, RemovalPeer } from '../../../src/invalidation/ports.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc/wire/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-export class FakeNetwork implements ClusterView, Others {
+export class FakeNetwork implements ClusterView, RemovalNetwork {
   readonly self = 'me'
-  readonly waiting = 0
   isOpen = true
   /** Peers that members name, but that have not spoken yet. */
   named: string[] = []
@@ -48,21 +47,16 @@ export class FakeNetwork implements ClusterView, Others {
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
   holders (): ReadonlyMap<string, number> { return this.held }
-  asked (unless?: (id: string) => boolean): Other[] { return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id)) }
+  asked (unless?: (id: string) => boolean): RemovalPeer[] { return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id)) }
   endLeases (): void { this.done.push('revoke') }
 
-  peer (id: string): Other {
+  peer (id: string): RemovalPeer {
     return {
       id,
       peerId: PEER_ID,
-      maxTags: 64,
       lease: this.leases.get(id),
       lastContact: this.contacts.get(id),
       isGone: this.gone.has(id),
-      isLegacy: false,
-      get: nobodyAsks,
-      fetch: nobodyAsks,
-      touch: nobodyAsks,
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
       reached: () => { this.done.push(`retry ${id}`) },
       avoid: (_reason, since) => {
@@ -98,10 +92,6 @@ export class FakeNetwork implements ClusterView, Others {
       default: throw new Error(`nobody asks for ${kind} here`)
     }
   }
-}
-
-function nobodyAsks (): never {
-  throw new Error('the rules of coherence ask for no values')
 }
 
 export function textOf (removal: Removal): string {

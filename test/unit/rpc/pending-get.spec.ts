@@ -8,7 +8,7 @@ import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import type { GetReceiver } from '../../../src/rpc/port.js'
+import type { GetReceiver } from '../../../src/rpc/pending-get.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 
 function listening (heard: string[]): GetReceiver {

@@ -16,7 +16,7 @@ import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
 import * as fc from 'fast-check'
 
 const id = fc.nat({ max: 0xffffffff })
-const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'moved 1', 'moved 2', 'moved 3', 'look', 'outdated', 'load', 'reload')
+const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'look', 'outdated', 'load', 'reload')
 const name = fc.string({ unit: 'binary', minLength: 1, maxLength: 40 })
 const key = fc.string({ unit: 'binary', maxLength: 60 })
 const value: fc.Arbitrary<Value> = fc.record({

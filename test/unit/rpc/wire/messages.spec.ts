@@ -1,9 +1,6 @@
 import { expect } from 'chai'
-import { bytes as asBytes } from '../../../../src/store/codec/built-in.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/api/errors.js'
-import { stringsOf } from '../../../../src/store/ascii-keys.js'
-import { FoundWriter } from '../../../../src/rpc/wire/found-values.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
@@ -12,7 +9,8 @@ import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
 import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
-import { GET_MANY } from '../../../../src/rpc/messages/read.js'
+import { WARM_UP } from '../../../../src/rpc/messages/transfer.js'
+import { startAnsweringEnd } from '../../../support/answering-end.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { FrameBody } from '../../../../src/rpc/messages/message.js'
@@ -46,61 +44,42 @@ function frameOf (write: (frames: FrameWriter) => void): Buffer {
 const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toString('hex')
 
 describe('frames for many keys', () => {
-  const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, GET_MANY, { group, keys }) })
+  const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, WARM_UP, { group, keys }) })
 
   it('bring names and keys as they were, in ASCII or not', () => {
     const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
     fc.assert(fc.property(fc.oneof(ascii, name), fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })), (group, keys) => {
-      const read = readFrame(GET_MANY, asking(group, keys))
-      expect([read.group, stringsOf(read.keys)]).to.deep.equal([group, keys])
+      const read = readFrame(WARM_UP, asking(group, keys))
+      expect([read.group, read.keys]).to.deep.equal([group, keys])
     }))
   })
 
   it('tell a name from the previous one whose letters are its bytes', () => {
-    expect(['Ã©', 'é'].map(group => readFrame(GET_MANY, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
+    expect(['Ã©', 'é'].map(group => readFrame(WARM_UP, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
   })
 
   it('are refused where the keys are cut off, or are not UTF-8', () => {
     const cut = asking('g', ['one', 'two']).subarray(0, -1)
-    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(GET_MANY, frame)).to.throw(ProtocolViolationError)
+    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(WARM_UP, frame)).to.throw(ProtocolViolationError)
   })
 
   it('keep their keys when the next request is written before they leave', () => {
     for (const length of [10, 16_300, 16_400, 20_000]) {
       const frame = frameOf(frames => {
-        writeFrame(frames, 1, GET_MANY, { group: 'g', keys: ['a'.repeat(length)] })
-        writeFrame(new FrameWriter(), 2, GET_MANY, { group: 'g', keys: ['b'.repeat(length)] })
+        writeFrame(frames, 1, WARM_UP, { group: 'g', keys: ['a'.repeat(length)] })
+        writeFrame(new FrameWriter(), 2, WARM_UP, { group: 'g', keys: ['b'.repeat(length)] })
       })
-      expect(stringsOf(readFrame(GET_MANY, frame).keys)).to.deep.equal(['a'.repeat(length)])
+      expect(readFrame(WARM_UP, frame).keys).to.deep.equal(['a'.repeat(length)])
     }
   })
 
-  it('hand out values at whole words, and without a copy only from a small buffer that holds little else', () => {
-    const isKept = (count: number, spare: number): boolean => {
-      const bytes = new Uint8Array(100).fill(7)
-      const found = new FoundWriter()
-      for (let i = 0; i < count; i++) found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, bytes.length, Infinity, [], false)
-      const frame = frameOf(frames => { writeFrame(frames, 1, GET_MANY.answer, found.finish('f')) })
-      const arrived = Buffer.alloc(spare + frame.length).fill(frame, spare).subarray(spare)
-      const values = readFrame(GET_MANY.answer, arrived)
-      for (let i = 0; i < count; i++) expect([values.next(), values.value, values.value.byteOffset % 4]).to.deep.equal([true, bytes, 0])
-      return asBytes().decode(values.value).buffer === arrived.buffer
-    }
-    expect([isKept(100, 16), isKept(200, 16), isKept(100, 5_000)]).to.deep.equal([true, false, false])
-  })
-
-  it('keep their values when the next answer is written before they leave', () => {
-    for (let length = 16_000; length <= 16_384; length += 4) {
-      const frame = frameOf(frames => {
-        for (const fill of [1, 2]) {
-          const bytes = new Uint8Array(length).fill(fill)
-          const found = new FoundWriter()
-          found.add({ bytes, words: new Uint32Array(bytes.buffer) }, 0, length, Infinity, [], false)
-          if (fill === 1) writeFrame(frames, 1, GET_MANY.answer, found.lend('f'.repeat(MAX_NAME_BYTES)))
-        }
-      })
-      expect(frame.subarray(-length).equals(Buffer.alloc(length, 1)), `${length} bytes`).to.equal(true)
-    }
+  it('of version 0.1 find nothing, and the stream stays open', () => {
+    const { stream } = startAnsweringEnd()
+    // group 'g', the keys 'a' and 'b'
+    const question = Buffer.from('0167' + '0002' + '0001' + '0001' + '00000002' + '6162', 'hex')
+    stream.receive(written(frames => { for (const type of [22, 23]) frames.frame(type, type, question) }))
+    expect(stream.frames.map(({ type, id, rest }) => [type, id, [...rest]])).to.deep.equal([[134, 22, [0, 0, 0]], [134, 23, [0, 0, 0]]])
+    expect(stream.abortedWith).to.equal(undefined)
   })
 })
 
