@@ -4,7 +4,7 @@
 // A store has new entries and proven ones (see eviction.ts), and shares its room between them. If a key returns soon
 // after it was dropped, a little more room would have saved the load. So each return of a new entry gives new entries
 // more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its
-// row, and its effect is divided by the number of marks of its kind.
+// row, and its effect is divided by the number of marks.
 //
 // Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays
 // near the new entries' fraction of all uses: it is large only where most keys are wanted just twice.
@@ -13,11 +13,6 @@
 
 /** Limit of a key's use count, which omits the first use: a mark has four bits for it. */
 export const MAX_USES = 15
-
-/** Kinds of marks: why an entry left. */
-const REMOVED = 0
-const DROPPED_NEW = 1
-const DROPPED_PROVEN = 2
 
 const MARKS_PER_ENTRY = 2
 const ROW_LENGTH = 8
@@ -40,13 +35,8 @@ const MAX_SHARE = 0.8
 /** The new entries' share is at most this multiple of their fraction of all uses. */
 const SHARE_FOR_USES = 2
 /** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
-const STEP_UP = 80
-const STEP_DOWN = 20
-/**
- * This fraction of all marks is added to the divisor of a step, so that a return of a rare kind cannot move the share
- * far.
- */
-const MIN_OF_A_KIND = 1 / 64
+const STEP_UP = 160
+const STEP_DOWN = 40
 /** `#secondUses` averages over this many recent uses, as a fraction of the number of marks. */
 const USES_WEIGHED = 1 / 4
 
@@ -58,12 +48,8 @@ export class GhostTable {
    * none.
    */
   #marks = new Uint16Array(0)
-  /** How many marks there are of each kind. */
-  readonly #counts = [0, 0, 0]
   /** The fraction of recent uses that were a key's second use. */
   #secondUses = FIRST_SHARE
-  /** The weight of one use in `#secondUses`. */
-  #weightOfUse = 0
 
   /**
    * Remembers a key that leaves.
@@ -77,16 +63,11 @@ export class GhostTable {
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {
     if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
       this.#marks = new Uint16Array(ROW_LENGTH * Math.ceil(MARKS_PER_ENTRY * entries / ROW_LENGTH))
-      this.#counts.fill(0)
-      this.#weightOfUse = 1 / (USES_WEIGHED * this.#marks.length)
     }
     const marks = this.#marks
     const row = this.#row(hash)
-    const replaced = this.#leastUsed(row)
-    this.#count(marks[replaced] as number, -1)
-    for (let at = replaced; at > row; at--) marks[at] = marks[at - 1] as number
-    const mark = marks[row] = (isDropped ? DROPPED_BIT : 0) | uses << USES_SHIFT | markOf(hash)
-    this.#count(mark, 1)
+    for (let at = this.#leastUsed(row); at > row; at--) marks[at] = marks[at - 1] as number
+    marks[row] = (isDropped ? DROPPED_BIT : 0) | uses << USES_SHIFT | markOf(hash)
   }
 
   /**
@@ -108,7 +89,8 @@ export class GhostTable {
 
   /** Counts a use of a key. @param uses - its count before this use, not counting the first */
   used (uses: number): void {
-    this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) * this.#weightOfUse
+    const { length } = this.#marks
+    if (length > 0) this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) / (USES_WEIGHED * length)
   }
 
   /**
@@ -123,31 +105,19 @@ export class GhostTable {
       const found = this.#marks[row + newer] as number
       if ((found & HASH_BITS) !== mark) continue
       this.#marks[row + newer] = 0
-      this.#count(found, -1)
       const uses = usesOf(found)
       // a key that is written again and again, and never read, must not become popular by that
-      if (kindOf(found) === REMOVED) return Math.max(1, uses)
-      if (newer === 0) this.#learn(found)
+      if ((found & DROPPED_BIT) === 0) return Math.max(1, uses)
+      if (newer === 0) this.#learn(uses)
       return Math.max(0, Math.ceil(USES_KEPT * uses - USES_FADED * newer)) + 1
     }
     return 0
   }
 
-  #learn (mark: number): void {
-    const kind = kindOf(mark)
-    this.used(usesOf(mark))
-    const step =
-      (kind === DROPPED_NEW ? STEP_UP : -STEP_DOWN) /
-      ((this.#counts[kind] as number) + MIN_OF_A_KIND * this.#marks.length)
-    this.newShare = Math.max(
-      MIN_SHARE,
-      Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MAX_SHARE)
-    )
-  }
-
-  #count (mark: number, change: number): void {
-    const kind = kindOf(mark)
-    if (mark !== 0) this.#counts[kind] = this.#counts[kind] as number + change
+  #learn (uses: number): void {
+    this.used(uses)
+    const step = (uses === 0 ? STEP_UP : -STEP_DOWN) / this.#marks.length
+    this.newShare = Math.max(MIN_SHARE, Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MAX_SHARE))
   }
 
   /** The hash's upper bits pick the row, since its lower bits go into the mark. */
@@ -162,8 +132,4 @@ function markOf (hash: number): number {
 
 function usesOf (mark: number): number {
   return mark >>> USES_SHIFT & MAX_USES
-}
-
-function kindOf (mark: number): number {
-  return (mark & DROPPED_BIT) === 0 ? REMOVED : usesOf(mark) === 0 ? DROPPED_NEW : DROPPED_PROVEN
 }
