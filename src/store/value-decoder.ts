@@ -12,11 +12,13 @@ import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'
 
 /**
- * A value that was read n times is kept decoded while the cache is at most n / HOT_READS full. So a cache with room
+ * A value that was read n times is kept decoded while the cache is at most n / FILLING_READS full. So a cache with room
  * decodes each value once, and one that is filling up keeps fewer and fewer: most values are never read again, and a
  * dropped one leaves garbage of several times its size.
  */
-const HOT_READS = 3
+const FILLING_READS = 3
+/** From this read on, a decoded value may evict entries. */
+const HOT_READS = 4
 /** A value as short as a number decodes in a moment, so no entry is evicted to keep it decoded. */
 const NUMBER_BYTES = 9
 /** Limit on the decoded values that first reads may add up to. Each is an object that the garbage collector visits. */
@@ -102,7 +104,9 @@ export class ValueDecoder<V> {
     const reads = table.reads[slot] = Math.min(HOT_READS, before + 1)
     if (reads > 1) decoded.readAt = this.#node.time
     else if (table.kept.length >= MAX_KEPT_AT_FIRST) return false
-    if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) return eviction.hasRoom(cost, reads / HOT_READS)
+    if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) {
+      return eviction.hasRoom(cost, Math.min(1, reads / FILLING_READS))
+    }
     const { mainBytes, capacity } = eviction
     const room = (table.list[slot] as number) <= PROVEN
       ? capacity * (1 - HOT_SHARE)

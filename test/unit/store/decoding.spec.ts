@@ -156,12 +156,12 @@ describe('a decoded value', () => {
     const node = new NodeMemory(1_000 * TEXT_COST, 0)
     const [small, busy] = [counting({ node }), start({ node })]
     for (const key of keys(1_000)) busy.putOwned(key, TEXT)
-    small.putOwned('list', encoded([1, 2, 3]))
+    small.putOwned('list', TEXT)
     for (const key of keys(3_000, 20_000)) {
       busy.putOwned(key, TEXT)
       small.get('list')
     }
-    expect(small.decodes()).to.be.at.most(3)
+    expect(small.decodes()).to.be.at.most(4)
   })
 
   it('never costs its own entry, whatever its size', () => {
