@@ -66,6 +66,8 @@ describe('the types of the released version', function () {
         ...classes.map(({ name, type }) => `export const ${name}Then = (it: today.${type}): Public<released.${type}> => it`)
       ].join('\n')
     }
+    // programs build members themselves, in their tests for example
+    files['index.ts'] += '\nexport const member = (it: released.Member): today.Member => it'
     expect(faultsIn(files)).to.deep.equal([])
   })
 })

@@ -183,8 +183,7 @@ export class NodeFigures {
     onSample(groups)
     if (this.#slow.push(waits.slow) > RECENT_SAMPLES) this.#slow.shift()
     if (count % SAMPLES_PER_RECORD === 0) {
-      const totals = totalOf({ groups })
-      const record = { ...totals, unreached: totals.peerErrors, cached: memory.bytes, waits: waits.counts(), at }
+      const record = { ...totalOf({ groups }), cached: memory.bytes, waits: waits.counts(), at }
       const minuteAgo = this.#records.at(-RECORDS_PER_MINUTE)
       if (this.#records.push(record) > MAX_RECORDS) this.#records.shift()
       if (minuteAgo !== undefined && count % (SAMPLES_PER_RECORD * RECORDS_PER_MINUTE) === 0) {

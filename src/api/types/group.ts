@@ -17,8 +17,11 @@ export interface Member {
   readonly peerId: PeerId
   /** Its `name` option, or else its peer id. */
   readonly name: string
-  /** How logs and the live page show it: its `name` option, or else its host and pid, such as `web-1[4711]`. */
-  readonly displayName: string
+  /**
+   * How logs and the live page show it: its `name` option, or else its host and pid, such as `web-1[4711]`. Set on
+   * every member that the cache returns; optional only for objects that an application builds itself.
+   */
+  readonly displayName?: string
   /** This node itself. */
   readonly self: boolean
   readonly state: MemberState

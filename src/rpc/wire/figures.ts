@@ -51,8 +51,8 @@ const OF_GROUP = [
   'missed',
   ...RECENT
 ] as const
-/** Totals of all groups, as they were `ago` milliseconds ago. */
-const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'unreached'] as const
+/** Totals of all groups, as they were `ago` milliseconds ago. `peerErrors` is the sum of their `unreached`. */
+const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
 
 export type RecentCounts = Numbers<typeof RECENT>
 

@@ -44,7 +44,7 @@ export class History {
     const curve = emptyCurve()
     this.#curves.set(id, curve)
     const records = [
-      ...figures.past.map(record => ({ ...record, peerErrors: record.unreached })),
+      ...figures.past,
       { ...totalsOf(figures), ago: 0 }
     ]
     for (const [step, sum] of this.#past.entries()) {

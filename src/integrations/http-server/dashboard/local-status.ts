@@ -93,7 +93,7 @@ export class LocalStatus {
     const present = this.#server.cache.members.map(member =>
       ({ member, at: this.#joinedAt.get(member.peerId.toString()) ?? this.#startedAt }))
     return [...present, ...[...this.#gone.values()].filter(({ at }) => now - at < goneFor)].map(({ member, at }) => {
-      const { name, displayName, self, state, weight, incarnation } = member
+      const { name, displayName = name, self, state, weight, incarnation } = member
       const peerId = member.peerId.toString()
       return {
         name,

@@ -10,7 +10,7 @@ import type { Mark } from './timeline.js'
 import type { Verdict } from './verdict.js'
 
 /** `GET /v1/members`. */
-export interface MemberView extends Omit<Member, 'peerId' | 'multiaddrs'> {
+export interface MemberView extends Required<Omit<Member, 'peerId' | 'multiaddrs'>> {
   peerId: string
   multiaddrs: string[]
   /** The member's share of the keys, from 0 to 1, estimated from a sample of 4,096 keys. */

@@ -14,7 +14,7 @@ function figuresOf (gets: number, { uptime = 1e6, past = [], waits = [] }: { upt
     hottest: [],
     held: [],
     groups: [{ ...NO_FIGURES, gets, mainHits: gets / 2 }],
-    past: past.map(({ ago, gets }) => ({ ago, gets, hits: gets / 2, loads: 0, loadErrors: 0, peerErrors: 0, unreached: 0, cached: 50, waits: [] }))
+    past: past.map(({ ago, gets }) => ({ ago, gets, hits: gets / 2, loads: 0, loadErrors: 0, peerErrors: 0, cached: 50, waits: [] }))
   }
 }
 

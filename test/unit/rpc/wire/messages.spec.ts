@@ -248,7 +248,7 @@ describe('figures of a member', () => {
     }), { maxLength: 3 }),
     hottest: fc.array(fc.record({ group: name, key: name, rate: number }), { maxLength: 3 }),
     held: fc.array(fc.option(fc.record({ where: fc.constantFrom('main', 'stale', 'hot'), bytes: number, age: number, ttl: fc.oneof(number, fc.constant(Infinity)), tags: fc.array(name, { maxLength: 3 }) }), { nil: undefined }), { maxLength: 3 }),
-    past: fc.array(fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'unreached'), waits }), { maxLength: 3 }),
+    past: fc.array(fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'), waits }), { maxLength: 3 }),
     news: fc.record({ door: name, events: fc.array(fc.record({ kind: fc.constantFrom('join', 'leave', 'fail', 'dismiss'), ...event }), { maxLength: 3 }), missing: fc.array(fc.record(event), { maxLength: 3 }), holdings: fc.array(fc.record({ name, largest: fc.array(fc.record({ key: name, bytes: fc.nat() }), { maxLength: 2 }), beginnings: fc.array(fc.record({ beginning: name, bytes: fc.nat(), items: fc.nat() }), { maxLength: 2 }), slow: fc.array(fc.record({ key: name, ms: fc.nat(), ago: fc.nat() }), { maxLength: 2 }) }), { maxLength: 2 }) })
   }, { requiredKeys: ['version', 'runtime', 'process', 'waits', 'groups', 'hottest', 'held', 'past'] }) as unknown as fc.Arbitrary<Figures>
 
