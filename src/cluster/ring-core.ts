@@ -10,7 +10,6 @@ import { areClientOnly, isLegacy } from './membership/member-record.js'
 import { handleReads } from '../read/handlers.js'
 import { NameCheck } from './name-check.js'
 import { Roster } from './roster.js'
-import { GroupTransfer } from '../transfer/group-transfer.js'
 import { Succession } from '../transfer/succession.js'
 import { Transfers } from '../transfer/transfers.js'
 import { LEASE } from '../util/constants.js'
@@ -118,7 +117,6 @@ export class RingCore {
     })
     this.transfers = new Transfers({
       view,
-      groups,
       network: this.network,
       coherence: this.coherence,
       isPredecessor: id => this.succession.isPredecessor(id),
@@ -126,7 +124,7 @@ export class RingCore {
       clock,
       random,
       log
-    }, init.onHandOver)
+    }, groups, init.onHandOver)
     this.succession = new Succession({
       self: init.self,
       isFlexible: init.takePosition !== undefined,
@@ -170,7 +168,7 @@ export class RingCore {
    */
   begin (group: string): void {
     this.view.begin(group)
-    this.#group(group).transfer.begin()
+    this.transfers.group(group)?.begin()
     this.coherence.onRingChange()
   }
 
@@ -184,7 +182,7 @@ export class RingCore {
       network,
       fence: coherence.fence,
       removals: coherence.remover,
-      openTransfer: group => new GroupTransfer(this.transfers, group)
+      openTransfer: group => this.transfers.open(group)
     }
   }
 

@@ -18,13 +18,12 @@ import type { GroupStats, StaleFor } from '../api/types/group.js'
 import type { InvalidatedGroup } from '../invalidation/ports.js'
 import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { ServedGet } from '../rpc/served-get.js'
-import type { GroupTransfer } from '../transfer/group-transfer.js'
 import type { Removal, NewValue } from '../rpc/wire/removal.js'
-import type { GroupTerms } from './peers.js'
+import type { GroupTerms, TransferHooks } from './peers.js'
 import type { GroupSettings } from './settings.js'
 
 export class CacheGroup<V> extends GroupState<V> implements InvalidatedGroup {
-  override readonly transfer: GroupTransfer = this.peers.openTransfer(this as CacheGroup<unknown>)
+  override readonly transfer: TransferHooks = this.peers.openTransfer(this as CacheGroup<unknown>)
   readonly #loads: Loads<V> = new Loads(this)
   readonly #server: GetServer<V> = new GetServer(this, this.#loads)
   readonly reader: GroupReader<V> = new GroupReader(this, this.#loads)

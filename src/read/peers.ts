@@ -6,8 +6,9 @@ import type { Remover } from '../invalidation/remover.js'
 import type { Network } from '../rpc/network.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { Content } from '../store/types.js'
-import type { GroupTransfer } from '../transfer/group-transfer.js'
-import type { CacheGroup } from './cache-group.js'
+import type { GroupStore } from '../store/group-store.js'
+import type { Encoder } from './encoder.js'
+import type { GroupSettings } from './settings.js'
 
 /** A member's settings for a group, as far as results depend on them. */
 export interface GroupTerms {
@@ -60,7 +61,17 @@ export interface MemberList {
   get (id: string): Member | undefined
 }
 
-/** The values of a group that move between members; see transfer/group-transfer.ts. */
+/** What the transfer uses of a group. */
+export interface GroupParts {
+  readonly name: string
+  readonly memory: GroupStore<unknown>
+  readonly encoder: Encoder<unknown>
+  readonly settings: GroupSettings<unknown>
+  /** Called when the group's ring has changed, before its values get their new roles. */
+  onRingChange (): void
+}
+
+/** The values of a group that move between members; see transfer/transfers.ts. */
 export interface TransferHooks {
   /**
    * Called before keys are loaded here. Fetches what previous owners or replicas have of them, and never rejects.
@@ -93,5 +104,5 @@ export interface Peers {
   readonly fence: ReadFence
   readonly removals: Remover
   /** Called once, while the group is constructed. */
-  openTransfer (group: CacheGroup<unknown>): GroupTransfer
+  openTransfer (group: GroupParts): TransferHooks
 }

@@ -1,24 +1,16 @@
 // What the parts of a transfer use of their node.
 
 import type { Logger } from '@libp2p/interface'
-import type { View } from '../cluster/view.js'
 import type { Coherence } from '../invalidation/coherence.js'
-import type { CacheGroup } from '../read/cache-group.js'
-import type { Network } from '../rpc/network.js'
-import type { Clock } from '../util/clock.js'
+import type { GroupContext, TransferGroup } from './transfer-group.js'
 
-export type Group = CacheGroup<unknown>
-
-export interface TransferContext {
-  readonly view: View
-  readonly groups: ReadonlyMap<string, Group>
-  readonly network: Network
+export interface TransferContext extends GroupContext {
+  readonly groups: () => TransferGroup[]
+  /** A store creates each group that is looked up. */
+  readonly groupNamed: (name: string) => TransferGroup | undefined
   readonly coherence: Coherence
   /** Whether this node is about to replace a member, and so keeps replicas of all its values. */
   readonly isPredecessor: (id: string) => boolean
-  /** Whether a process has left the cluster or died. False for a member that the user removed, which may still run. */
-  readonly hasLeft: (id: string) => boolean
-  readonly clock: Clock
   /** From 0 to 1, as Math.random. */
   readonly random: () => number
   readonly log: Logger

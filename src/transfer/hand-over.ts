@@ -10,7 +10,8 @@ import { WARM_UP } from '../rpc/messages/transfer.js'
 import { BACKOFF } from './sender.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Snapshot } from '../store/snapshot.js'
-import type { Group, TransferContext } from './context.js'
+import type { TransferContext } from './context.js'
+import type { TransferGroup } from './transfer-group.js'
 import type { Sender } from './sender.js'
 
 export interface HandOverLimits {
@@ -39,7 +40,7 @@ class Progress {
   /** Counts the rounds. A new one cancels the transfers of the previous one. */
   round = 0
   /** The bytes that a group may still send; absent = no limit. */
-  readonly room = new Map<Group, number>()
+  readonly room = new Map<TransferGroup, number>()
 
   constructor (reason: HandOverProgress['reason'], now: number) {
     this.reason = reason
@@ -71,19 +72,19 @@ export class HandOver {
   /** Whether there is anything to hand over at a stop, and anybody to hand it to. */
   get hasWork (): boolean {
     const { view, groups } = this.#context
-    return view.size > 1 && [...groups.values()].some(({ memory }) => memory.stats().items > 0)
+    return view.size > 1 && groups().some(({ memory }) => memory.stats().items > 0)
   }
 
   /** Whether values wait for their new owners. False in the long pauses after the first retries have failed. */
   get isPending (): boolean {
     const { clock, groups } = this.#context
     return clock.now() <= (this.#run?.activeAt ?? -Infinity) + HAND_OVER_DELAY + SHORT_BACKOFF_MS &&
-      [...groups.values()].some(({ memory }) => memory.count('moving') > 0)
+      groups().some(({ memory }) => memory.count('moving') > 0)
   }
 
   /** The replacement has lost the values that it was sent, or does not take this member's keys. */
   forgetReplacement (id: string): void {
-    if (id === this.#replacement) for (const { memory } of this.#context.groups.values()) memory.clearSent()
+    if (id === this.#replacement) for (const { memory } of this.#context.groups()) memory.clearSent()
   }
 
   ringChanged (): void {
@@ -112,7 +113,7 @@ export class HandOver {
       }
     })
     const { groups, network, clock, log } = this.#context
-    for (const [group, { memory }] of groups) {
+    for (const { name: group, memory } of groups()) {
       const keys = memory.snapshot(clock.now(), role => role === 'copy').keys(MAX_WARM_UP)
       if (keys.length === 0) continue
       network.peer(id).call(WARM_UP, { group, keys }).catch((err: unknown) => {
@@ -127,8 +128,8 @@ export class HandOver {
     // The others' caches may be full too, and values that this member hardly used would evict ones that they use. But
     // a member that has just joined has room
     const { groups, view } = this.#context
-    const hasNewcomer = [...groups.values()].some(({ memory }) => memory.count('moving') > 0)
-    for (const group of hasNewcomer ? [] : groups.values()) {
+    const hasNewcomer = groups().some(({ memory }) => memory.count('moving') > 0)
+    for (const group of hasNewcomer ? [] : groups()) {
       if (group.memory.isFull) run.room.set(group, group.memory.share * (1 - 1 / view.size))
     }
     // the groups hear of a change of the ring at the end of its tick
@@ -151,7 +152,8 @@ export class HandOver {
 
   #begin (reason: HandOverProgress['reason']): Progress {
     if (this.#run !== undefined) this.#end(this.#run)
-    return this.#run = new Progress(reason, this.#context.clock.now())
+    this.#run = new Progress(reason, this.#context.clock.now())
+    return this.#run
   }
 
   #end (run: Progress): void {
@@ -170,14 +172,15 @@ export class HandOver {
     const isCancelled = (): boolean => this.#run !== run || run.round !== round
     const role = replacement === undefined ? 'owned' : 'replica'
     let selected = 0
-    const sending = this.#select(run, maxBytes, replacement === undefined ? 'moving' : 'owned').flatMap(([group, all]) => {
+    const snapshots = this.#select(run, maxBytes, replacement === undefined ? 'moving' : 'owned')
+    const sending = snapshots.flatMap(([group, all]) => {
       const byReceiver = all.split((_hash, owner) => replacement ?? owner)
       const receivers = new Set(byReceiver.keys())
-      if (replacement === undefined) group.transfer.receivers = receivers
+      if (replacement === undefined) group.receivers = receivers
       return Array.from(byReceiver, async ([to, snapshot]) => {
         if (!this.#context.view.has(to)) return
         selected += snapshot.size
-        if (replacement === undefined) void group.transfer.keepInTouch(to)
+        if (replacement === undefined) void group.keepInTouch(to)
         const outcome = await this.#sender.send({
           to,
           group,
@@ -203,12 +206,12 @@ export class HandOver {
   }
 
   /** Takes a snapshot of each group. The groups share the bytes that are left equally, as far as they need them. */
-  #select (run: Progress, maxBytes: number, wanted: 'owned' | 'moving'): Array<[Group, Snapshot]> {
+  #select (run: Progress, maxBytes: number, wanted: 'owned' | 'moving'): Array<[TransferGroup, Snapshot]> {
     const { groups, clock } = this.#context
-    const take = ({ memory }: Group, maxCost: number): Snapshot => memory.count(wanted) === 0
+    const take = ({ memory }: TransferGroup, maxCost: number): Snapshot => memory.count(wanted) === 0
       ? memory.snapshotOf([])
       : memory.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === wanted && !isSent, maxCost)
-    const all = Array.from(groups.values(), group => ({ group, whole: take(group, run.room.get(group) ?? Infinity) }))
+    const all = groups().map(group => ({ group, whole: take(group, run.room.get(group) ?? Infinity) }))
     let left = maxBytes - run.bytes
     return all.sort((a, b) => a.whole.bytes - b.whole.bytes).map(({ group, whole }, i) => {
       const share = left / (all.length - i)

@@ -3,20 +3,23 @@
 // loads, and removal-check.ts checks the answers.
 
 import { within } from '../util/clock.js'
-import { BUSY_FOR, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { BUSY_FOR, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
 import { MovingLease } from '../store/lease.js'
 import { untilFenceOpen } from './context.js'
 import { MAX_IN_A_ROW } from './ring-history.js'
+import type { FetchedValues } from '../read/peers.js'
 import type { GetReceiver } from '../rpc/pending-get.js'
 import type { Lease } from '../store/lease.js'
-import type { Content, Entry } from '../store/types.js'
+import type { Entry } from '../store/types.js'
 import type { ServedGet } from '../rpc/served-get.js'
 import type { Value } from '../rpc/wire/ask.js'
-import type { Group, TransferContext } from './context.js'
-import type { Transfers } from './transfers.js'
+import type { TransferContext } from './context.js'
+import type { Receiver } from './receiver.js'
+import type { ReplicaLeases } from './replica-leases.js'
+import type { TransferGroup } from './transfer-group.js'
 
 /** The most members that are asked for one key. */
 const MAX_ASKED = 3
@@ -29,89 +32,48 @@ const PROBE_BACKOFF = 100
 /** Milliseconds that loads wait for the members to say whether they hold values, once for each change of the ring. */
 const PROBE_PATIENCE = 200
 
-/** By the index of each key. `isHeld` = the value is in the store already. */
-export type Found = Array<(Content & { isHeld: boolean }) | undefined>
-
 type Mode = 'moved' | 'second'
-type Waits = GetReceiver['waits']
-
-/** A member that may still hold values that this member owns. */
-interface Source {
-  /** When this member gained their keys, at the earliest. */
-  readonly since: number
-  readonly expiresAt: number
-  /** The member has said that it holds some. */
-  isCertain: boolean
-}
 
 export class PreviousValues {
+  /** Whether another member has asked here, and so may have local copies from here. */
+  hasAnswered = false
   readonly #context: TransferContext
-  readonly #transfers: Transfers
-  readonly #group: Group
-  #sources = new Map<string, Source>()
-  #probes = 0
-  #probeAt = -Infinity
-  /** Set while loads wait for the answers to the first probes. */
-  #firstProbes: Promise<void> | undefined
+  readonly #receiver: Receiver
+  readonly #leases: ReplicaLeases
+  readonly #group: TransferGroup
 
-  constructor (transfers: Transfers, group: Group) {
-    this.#context = transfers.context
-    this.#transfers = transfers
+  constructor (context: TransferContext, receiver: Receiver, leases: ReplicaLeases, group: TransferGroup) {
+    this.#context = context
+    this.#receiver = receiver
+    this.#leases = leases
     this.#group = group
-  }
-
-  /** This member may have gained keys, whose values any of these members may hold. */
-  expect (members: readonly string[]): void {
-    const others = members.filter(id => id !== this.#context.view.self)
-    this.#sources = new Map(others.map(id => [id, this.#source(id, false)]))
-    this.#probes = 0
-    this.#probeAt = -Infinity
-  }
-
-  /** A member offers values that this member owns. */
-  expectFrom (id: string): void {
-    this.#sources.set(id, this.#source(id, true))
-  }
-
-  #source (id: string, isCertain: boolean): Source {
-    return { since: this.movedAt(id), expiresAt: this.#context.clock.now() + TAKE_OVER_WINDOW, isCertain }
-  }
-
-  /** When the values that a member holds for this one lost their previous owner, at the earliest. */
-  movedAt (id: string): number {
-    const now = this.#context.clock.now()
-    return Math.max(this.#sources.get(id)?.since ?? this.#group.transfer.history.changedAt(now), now - TAKE_OVER_WINDOW)
-  }
-
-  get hasSources (): boolean {
-    return this.#sources.size > 0
   }
 
   /** Asks the members that have not said what they hold. @returns whether all have said so */
   probeAll (now: number): boolean {
     const { view, network, clock } = this.#context
-    for (const [id, { expiresAt }] of this.#sources) {
-      if (now > expiresAt || !view.has(id) || network.peer(id).isLegacy) this.#sources.delete(id)
+    const { sources } = this.#group
+    for (const [id, { expiresAt }] of sources) {
+      if (now > expiresAt || !view.has(id) || network.peer(id).isLegacy) sources.delete(id)
     }
-    if (now >= this.#probeAt) {
-      this.#probeAt = now + ++this.#probes * PROBE_BACKOFF
-      const probes = [...this.#sources].flatMap(([id, { isCertain }]) => isCertain ? [] : [this.#probe(id)])
-      if (this.#probes === 1 && probes.length > 0) {
-        const first = this.#firstProbes = within(clock, PROBE_PATIENCE, Promise.all(probes), () => {}).then(() => {
-          if (this.#firstProbes === first) this.#firstProbes = undefined
-        })
+    const uncertain = [...sources].filter(([, { isCertain }]) => !isCertain)
+    if (uncertain.length > 0 && now >= sources.probeAt) {
+      sources.probeAt = now + ++sources.probes * PROBE_BACKOFF
+      const answers = Promise.all(uncertain.map(([id]) => this.#probe(id)))
+      if (sources.probes === 1) {
+        sources.firstProbes = within(clock, PROBE_PATIENCE, answers, () => {})
+          .then(() => { sources.firstProbes = undefined })
       }
     }
-    return [...this.#sources.values()].every(({ isCertain }) => isCertain)
+    return uncertain.length === 0
   }
 
   /** Compares removals with a member, and asks whether it holds values for this member. Never rejects. */
   async #probe (id: string): Promise<void> {
-    const { name, transfer } = this.#group
-    const sources = this.#sources
+    const { name, history, sources } = this.#group
     try {
       // a member gains no further values for this member until the ring changes again
-      const { holding } = await this.#transfers.receiver.pull(id, name, 0, transfer.history.current.mark)
+      const { holding } = await this.#receiver.pull(id, name, 0, history.current.mark)
       const source = sources.get(id)
       if (holding === 'none') sources.delete(id)
       else if (holding === 'some' && source !== undefined) source.isCertain = true
@@ -121,21 +83,19 @@ export class PreviousValues {
   }
 
   /** See {@link TransferHooks.fetch}. */
-  fetch (keys: readonly string[], now: number): Promise<Found> | undefined {
-    const { memory } = this.#group
-    if (this.hasSources) this.probeAll(now)
-    const isWorthIt =
-      this.#firstProbes !== undefined ||
-      keys.some(
-        key => memory.roleOf(key) === 'moving' || memory.hasReplica(key) || this.#sourcesOf(key, now).length > 0
-      )
-    return isWorthIt ? this.#fetch(keys) : undefined
+  fetch (keys: readonly string[], now: number): Promise<FetchedValues> | undefined {
+    const { memory, sources, mayHaveMoving, settings } = this.#group
+    if (sources.size > 0) this.probeAll(now)
+    else if (!mayHaveMoving && settings.copies === 1) return undefined
+    const mayBeFound = (key: string): boolean =>
+      memory.roleOf(key) === 'moving' || memory.hasReplica(key) || this.#sourcesOf(key, now).length > 0
+    return sources.firstProbes !== undefined || keys.some(mayBeFound) ? this.#fetch(keys) : undefined
   }
 
-  async #fetch (keys: readonly string[]): Promise<Found> {
+  async #fetch (keys: readonly string[]): Promise<FetchedValues> {
     const { clock } = this.#context
-    const { memory, settings, transfer } = this.#group
-    await this.#firstProbes
+    const { memory, settings } = this.#group
+    await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe
     await untilFenceOpen(this.#context)
     const held = await this.#held(keys, true)
@@ -145,9 +105,9 @@ export class PreviousValues {
     const open = new Map<string, number>()
     for (const [i, key] of keys.entries()) {
       if (held[i] !== undefined || memory.describe(key, now, 'owned') !== undefined) continue
-      const sources = this.#sourcesOf(key, now)
-      if (sources.length > 0) open.set(key, sources.length)
-      for (const id of sources) addTo(bySource, id, key)
+      const ids = this.#sourcesOf(key, now)
+      if (ids.length > 0) open.set(key, ids.length)
+      for (const id of ids) addTo(bySource, id, key)
     }
     const values = new Map<string, Value>()
     // Without a loader, giving up means answering "no value". And the holder of a replica first asks the others what
@@ -174,7 +134,7 @@ export class PreviousValues {
       const owned = memory.peek(key, clock.now(), 'owned')
       if (owned !== undefined) return { ...owned, isHeld: true }
       const found = held[i] ?? values.get(key)
-      if (found !== undefined) transfer.takenOver++
+      if (found !== undefined) this.#group.takenOver++
       return found && { ...found, isHeld: found === held[i] }
     })
   }
@@ -182,17 +142,17 @@ export class PreviousValues {
   /** The members to ask for a key, the most likely first. */
   #sourcesOf (key: string, now: number): string[] {
     const { view, network } = this.#context
-    const { settings: { copies }, transfer: { history } } = this.#group
+    const { settings: { copies }, history, sources } = this.#group
     const hash = hash32(key)
     const owner = history.current.owner(hash)
     const isOwner = owner === view.self
-    if (isOwner ? !this.hasSources : copies === 1 || owner === undefined) return []
+    if (isOwner ? sources.size === 0 : copies === 1 || owner === undefined) return []
     const previous = history.previousOwners(hash, copies, now, id => view.has(id))
     let ids: Array<string | undefined>
     if (isOwner) {
       // a member that has not answered may be frozen, so it is asked only for the keys that it has owned
-      const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...this.#sources.keys()]
-      ids = [...previous.filter(id => this.#sources.has(id)), ...holders.filter(id => this.#sources.get(id)?.isCertain)]
+      const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...sources.keys()]
+      ids = [...previous.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id)?.isCertain)]
     } else {
       // The member that sent the get here may not know yet that the holder of the replica is the owner now. And just
       // after a change of the ring, the replica may not have moved yet
@@ -209,7 +169,7 @@ export class PreviousValues {
   }
 
   #ownerOf (key: string): string | undefined {
-    return this.#group.transfer.history.current.owner(hash32(key))
+    return this.#group.history.current.owner(hash32(key))
   }
 
   #wasHeardLately (id: string): boolean {
@@ -221,17 +181,26 @@ export class PreviousValues {
    * Adds the values that a member has and that pass the check to `values`. If the check fails, the member may only have
    * been slow to confirm a removal, so it is asked again after a probe.
    */
-  async #take (id: string, keys: string[], mode: Mode, waits: Waits, values: Map<string, Value>): Promise<void> {
-    const { view, coherence: { catchUp } } = this.#context
+  async #take (
+    id: string,
+    keys: string[],
+    mode: Mode,
+    waits: GetReceiver['waits'],
+    values: Map<string, Value>
+  ): Promise<void> {
+    const {
+      view,
+      coherence: { catchUp }
+    } = this.#context
     const { name, encoder } = this.#group
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const check = this.#transfers.receiver.checks.get(id)
+      const check = this.#receiver.checks.get(id)
       if (check === undefined || !view.isOpen) return
       catchUp.onTakeOver()
       const request = check.begin()
-      const movedAt = this.movedAt(id)
+      const movedAt = this.#group.movedAt(id)
       // the next keys need not be asked for there if the member has sent everything by now
-      if (attempt === 0 && this.#sources.has(id)) void this.#probe(id)
+      if (attempt === 0 && this.#group.sources.has(id)) void this.#probe(id)
       const answers = await this.#get(id, keys, mode, waits)
       const isCurrent = check.of(request, name, movedAt)
       keys = keys.filter((key, i) => {
@@ -247,7 +216,12 @@ export class PreviousValues {
   }
 
   /** Never rejects: a key that fails has no value. */
-  #get (id: string, keys: readonly string[], mode: Mode, waits: Waits): Promise<Array<Value | undefined>> {
+  #get (
+    id: string,
+    keys: readonly string[],
+    mode: Mode,
+    waits: GetReceiver['waits']
+  ): Promise<Array<Value | undefined>> {
     return new Promise(resolve => {
       const values = new Array<Value | undefined>(keys.length)
       let open = keys.length
@@ -266,11 +240,11 @@ export class PreviousValues {
   /** Fetches local copies from their owners, for a replacement that will soon be asked for them. Never rejects. */
   async warmUp (keys: readonly string[]): Promise<void> {
     const { clock, network, coherence: { log, fence } } = this.#context
-    const { name, memory, encoder, transfer: { history } } = this.#group
+    const { name, memory, encoder, history } = this.#group
     const byOwner = new Map<string, Set<string>>()
     for (const key of keys) if (memory.roleOf(key) === undefined) addTo(byOwner, this.#ownerOf(key) ?? '', key)
     await Promise.all(Array.from(byOwner, async ([id, [...wanted]]) => {
-      const check = this.#transfers.receiver.checks.get(id)
+      const check = this.#receiver.checks.get(id)
       if (check === undefined || network.peer(id).isLegacy) return
       // as for any local copy, the owner notifies this member of the removals that it hears of later
       const request = { tickets: [], position: log.position }
@@ -291,8 +265,9 @@ export class PreviousValues {
 
   /** Answers a GET of a new owner, or of a member that loads in place of the owner. */
   async serve (request: ServedGet, now: number): Promise<void> {
-    const { memory, format } = this.#group
+    const { memory, encoder: { format } } = this.#group
     const { keys, peer, ask } = request
+    this.hasAnswered = true
     const missing = [...keys.keys()].filter(index => {
       const key = keys[index] as string
       const lease = memory.describe(key, now, 'forOwner')?.lease
@@ -329,7 +304,7 @@ export class PreviousValues {
     const owners = keys.flatMap((key, i) => leased[i] === undefined ? look(key, lately)?.lease?.peer ?? [] : [])
     if (owners.length === 0) return leased
     const askedAt = clock.now()
-    const isConfirmed = await this.#transfers.leases.confirm(owners)
+    const isConfirmed = await this.#leases.confirm(owners)
     // an owner may have been declared dead meanwhile, and its values are about to get their new roles
     await untilFenceOpen(this.#context)
     const waited = clock.now() - askedAt

@@ -47,20 +47,20 @@ export class Receiver {
 
   /** Answers an OFFER. @throws GroupNotFoundError */
   async receive (from: string, { id, group: name, role }: Offer): Promise<Receipt> {
-    const { view, groups, clock, isPredecessor, coherence: { fence, catchUp } } = this.#context
+    const { view, groupNamed, clock, isPredecessor, coherence: { fence, catchUp } } = this.#context
     const check = this.checks.get(from)
     if (check === undefined) return DEFERRED
-    const group = id === 0 ? undefined : groups.get(name)
+    const group = id === 0 ? undefined : groupNamed(name)
     if (id !== 0 && group === undefined) throw new GroupNotFoundError(name)
     const isReplica = role === 'replica'
-    if (!isReplica) group?.transfer.previous.expectFrom(from)
+    if (!isReplica) group?.sources.add(from, group.movedAt(from), clock.now(), true)
     else if (group?.settings.copies === 1 && !isPredecessor(from)) return DECLINED
     await untilFenceOpen(this.#context)
     // 1. a key is set; 2. this member joins, and takes the new value; 3. another member reports that set as a missed
     // removal, and the value is lost
     if (!isReplica || isPredecessor(from)) await catchUp.complete()
     const { lapses } = fence
-    const movedAt = isReplica ? undefined : group?.transfer.previous.movedAt(from)
+    const movedAt = isReplica ? undefined : group?.movedAt(from)
     const owners = view.ringOf(name)
     const ring = owners.current
     const { request, heard, inProgress, format, records, lease: contact } = await this.pull(from, name, id)
@@ -82,7 +82,7 @@ export class Receiver {
       ring.owner(hash) === owner &&
       isCurrent?.(record) !== false &&
       (format !== '' || group.encoder.isReadable(format, record.value)))
-    if (!isReplica) group.transfer.takenOver += stored
+    if (!isReplica) group.takenOver += stored
     return { outcome: 'stored', refused, epoch }
   }
 

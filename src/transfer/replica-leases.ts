@@ -115,7 +115,7 @@ export class ReplicaLeases {
    */
   ringChanged (onResolved: () => void): void {
     const { view, groups, clock, coherence: { fence } } = this.#context
-    const all = [...groups.values()]
+    const all = groups()
     const lapsed: ReplicaLease[] = []
     for (const [id, { lease }] of this.#held) {
       if (view.has(id)) continue
@@ -124,7 +124,7 @@ export class ReplicaLeases {
     }
     const hasReplicas = lapsed.length > 0 && all.some(({ memory }) => memory.count('replica') > 0)
     const since = Math.min(
-      ...all.map(({ transfer }) => transfer.doubtSince),
+      ...all.map(({ doubtSince }) => doubtSince),
       ...hasReplicas ? lapsed.map(({ under }) => under.knownUntil) : []
     )
     if (since === Infinity) return
@@ -134,7 +134,7 @@ export class ReplicaLeases {
       for (const lease of lapsed) lease.isSafe = isComplete
       // if the ring has changed meanwhile, the others are being asked once more
       if (number !== this.#inquiries) return
-      for (const { transfer } of groups.values()) transfer.resolveDoubt(isComplete)
+      for (const group of groups()) group.resolveDoubt(isComplete)
       onResolved()
     })
   }

@@ -11,7 +11,8 @@ import { BACKOFF } from './sender.js'
 import type { HashRing } from '../cluster/ring/hash-ring.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { Timer } from '../util/clock.js'
-import type { Group, TransferContext } from './context.js'
+import type { TransferContext } from './context.js'
+import type { TransferGroup } from './transfer-group.js'
 import type { Sender } from './sender.js'
 
 /** Values whose holders are looked up without a break. */
@@ -21,7 +22,7 @@ const MAX_BACKLOG = 8_192
 /** After these retries, the values that a holder has not taken wait for the next heartbeat. */
 const SWEEP_BACKOFF = BACKOFF.slice(0, 4)
 
-type KeysByGroup = Map<Group, Set<string>>
+type KeysByGroup = Map<TransferGroup, Set<string>>
 
 interface Holder {
   /** It did not answer the last offer, and is offered no values until it answers a heartbeat. */
@@ -40,7 +41,7 @@ export class Replication {
   #stopHeartbeat: (() => void) | undefined
   /** The values that were set in this tick, by holder, and the promise that they have arrived. */
   readonly #awaited = new Map<Holder, { keys: KeysByGroup, sent: Promise<void> }>()
-  readonly #sweeps = new Set<{ readonly group: Group }>()
+  readonly #sweeps = new Set<{ readonly group: TransferGroup }>()
 
   constructor (context: TransferContext, sender: Sender) {
     this.#context = context
@@ -56,7 +57,7 @@ export class Replication {
   }
 
   /** Schedules the replica of a new value. */
-  stored (group: Group, key: string): void {
+  stored (group: TransferGroup, key: string): void {
     if (!this.#isReplicated(group)) return
     addTo(this.#new, group, key)
     this.#timer ??= this.#context.clock.setTimeout(() => {
@@ -71,8 +72,8 @@ export class Replication {
    * Sends the replica of a value that was set in this tick.
    * @returns resolves when the holder has answered, or is found silent; undefined = there is nobody to wait for
    */
-  replicated (group: Group, key: string): Promise<void> | undefined {
-    const id = this.#isReplicated(group) ? this.#holderOn(group.transfer.history.current, hash32(key)) : undefined
+  replicated (group: TransferGroup, key: string): Promise<void> | undefined {
+    const id = this.#isReplicated(group) ? this.#holderOn(group.history.current, hash32(key)) : undefined
     const holder = id === undefined ? undefined : this.#holder(id)
     if (holder === undefined || holder.isSilent) return undefined
     this.#new.get(group)?.delete(key)
@@ -102,7 +103,7 @@ export class Replication {
    *
    * @param before - the group's previous ring; undefined = send all replicas
    */
-  ringChanged (group: Group, before?: HashRing): void {
+  ringChanged (group: TransferGroup, before?: HashRing): void {
     // the change ends the sweeps in progress, and nobody knows what they have left out
     const isAll = before === undefined || [...this.#sweeps].some(sweep => sweep.group === group)
     void this.#sweep(group, (hash, holder) => {
@@ -112,16 +113,16 @@ export class Replication {
     })
   }
 
-  async #sweep (group: Group, isDue: (hash: number, holder: string) => boolean): Promise<void> {
+  async #sweep (group: TransferGroup, isDue: (hash: number, holder: string) => boolean): Promise<void> {
     if (!this.#isReplicated(group)) return
     const { clock, view } = this.#context
-    const ring = group.transfer.history.current
+    const ring = group.history.current
     const sweep = { group }
     this.#sweeps.add(sweep)
     // the store assigns the new roles first, and the holders hear of the change
     await pause(clock, HAND_OVER_DELAY)
     const snapshot = group.memory.snapshot(clock.now(), role => role === 'owned')
-    while (!snapshot.isDone && view.isOpen && group.transfer.history.current === ring) {
+    while (!snapshot.isDone && view.isOpen && group.history.current === ring) {
       await this.#send(group, SWEEP_BACKOFF, snapshot.split(hash => {
         const holder = this.#holderOn(ring, hash)
         return holder !== undefined && this.#holders.get(holder)?.needsAll !== true && isDue(hash, holder)
@@ -135,12 +136,16 @@ export class Replication {
 
   async #sendKeys (keys: KeysByGroup): Promise<void> {
     await Promise.all(Array.from(keys, ([group, keys]) => {
-      const ring = group.transfer.history.current
+      const ring = group.history.current
       return this.#send(group, [], group.memory.snapshotOf(keys).split(hash => this.#holderOn(ring, hash)))
     }))
   }
 
-  async #send (group: Group, backoff: readonly number[], byHolder: ReadonlyMap<string, Snapshot>): Promise<void> {
+  async #send (
+    group: TransferGroup,
+    backoff: readonly number[],
+    byHolder: ReadonlyMap<string, Snapshot>
+  ): Promise<void> {
     const isCancelled = (): boolean => !this.#context.view.isOpen
     if (isCancelled()) return
     await Promise.all(Array.from(byHolder, async ([to, snapshot]) => {
@@ -171,11 +176,11 @@ export class Replication {
     holder.backlog = new Map()
     holder.needsAll = false
     if (!needsAll) await this.#sendKeys(backlog)
-    else for (const group of this.#context.groups.values()) void this.#sweep(group, (_hash, holder) => holder === id)
+    else for (const group of this.#context.groups()) void this.#sweep(group, (_hash, holder) => holder === id)
   }
 
-  #isReplicated ({ settings, transfer }: Group): boolean {
-    return settings.copies === 2 && this.#context.view.isOpen && transfer.history.current.size > 1
+  #isReplicated ({ settings, history }: TransferGroup): boolean {
+    return settings.copies === 2 && this.#context.view.isOpen && history.current.size > 1
   }
 
   /** The member that should have the replica of a value, if this member owns it. */

@@ -7,7 +7,8 @@ import { OFFER } from '../rpc/messages/transfer.js'
 import { randomId, untilFenceOpen } from './context.js'
 import type { PackedBatch, Snapshot } from '../store/snapshot.js'
 import type { Offer, Pull, Pulled, Receipt } from '../rpc/messages/transfer.js'
-import type { Group, TransferContext } from './context.js'
+import type { TransferContext } from './context.js'
+import type { TransferGroup } from './transfer-group.js'
 
 /** Bytes of the batches that are on their way at once, and the least for each of them. */
 const WINDOW_BYTES = 1024 * 1024
@@ -21,7 +22,7 @@ const NO_RECORDS = new Uint8Array()
 
 export interface Transfer {
   readonly to: string
-  readonly group: Group
+  readonly group: TransferGroup
   readonly role: Offer['role']
   /** When the transfer has ended, it holds the values that were not taken. */
   readonly snapshot: Snapshot
@@ -53,8 +54,8 @@ export class Sender {
   async send (transfer: Transfer): Promise<Outcome> {
     const { view, clock } = this.#context
     const { to, group, role, snapshot, backoff, isCancelled, onStored } = transfer
-    const ring = group.transfer.history.current
-    const isOver = (): boolean => isCancelled() || !view.has(to) || group.transfer.history.current !== ring
+    const ring = group.history.current
+    const isOver = (): boolean => isCancelled() || !view.has(to) || group.history.current !== ring
     let outcome: Outcome = 'incomplete'
     for (let retries = 0; !snapshot.isDone && !isOver();) {
       const id = randomId(this.#context)
@@ -97,7 +98,7 @@ export class Sender {
 
   /** Answers a PULL. The values are read in the same step as the removals that they have outlived. */
   async serve (asker: string, { id, group, mark, tickets }: Pull): Promise<Pulled> {
-    const { groups, clock, coherence: { fence, log, coordinator } } = this.#context
+    const { groupNamed, clock, coherence: { fence, log, coordinator } } = this.#context
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
     if (!fence.isOpen(clock.now())) throw new Error('this member has stopped, or is catching up')
@@ -114,8 +115,8 @@ export class Sender {
     return {
       unheard: tickets.filter(ticket => !log.has(ticket)),
       inProgress: batch === undefined ? [] : coordinator.inProgress(),
-      holding: mark === 0 ? 'unknown' : groups.get(group)?.transfer.holding(asker, mark) ?? 'none',
-      format: offer?.transfer.group.format ?? '',
+      holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
+      format: offer?.transfer.group.encoder.format ?? '',
       records: batch?.bytes ?? NO_RECORDS
     }
   }

@@ -243,9 +243,8 @@ export class Succession {
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
       void this.#take(this.#init.self)
-    }
-    // a process that had this position is there again
-    else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
+    } else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
+      // a process that had this position is there again
       this.#takeOwnAfter(HANDED_OVER)
     }
   }

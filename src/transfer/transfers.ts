@@ -10,68 +10,108 @@ import { pause } from '../util/clock.js'
 import { HANDED_OVER_TTL, LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
 import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
+import { PreviousValues } from './previous-values.js'
 import { Receiver } from './receiver.js'
 import { ReplicaLeases } from './replica-leases.js'
 import { Replication } from './replication.js'
 import { Sender } from './sender.js'
+import { TransferGroup } from './transfer-group.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
+import type { GroupParts, TransferHooks } from '../read/peers.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { Timer } from '../util/clock.js'
-import type { Group, TransferContext } from './context.js'
+import type { TransferContext } from './context.js'
 
 /** Milliseconds between two checks whether the members have said which values they hold for this node. */
 const SETTLE_POLL = 10
 
 export class Transfers {
-  readonly context: TransferContext
-  readonly leases: ReplicaLeases
-  readonly receiver: Receiver
-  readonly replication: Replication
   readonly handOver: HandOver
+  readonly #context: TransferContext
+  readonly #leases: ReplicaLeases
+  readonly #receiver: Receiver
   readonly #sender: Sender
+  readonly #replication: Replication
+  readonly #cacheGroups: ReadonlyMap<string, GroupParts>
+  readonly #groups = new WeakMap<GroupParts, TransferGroup>()
   #changedAt = -Infinity
   #timers: Timer[] = []
 
-  constructor (context: TransferContext, onProgress: (progress: HandOverProgress) => void) {
-    this.context = context
-    this.leases = new ReplicaLeases(context)
-    this.receiver = new Receiver(context, this.leases)
+  constructor (
+    node: Omit<TransferContext, 'groups' | 'groupNamed'>,
+    groups: ReadonlyMap<string, GroupParts>,
+    onProgress: (progress: HandOverProgress) => void
+  ) {
+    const context = this.#context = {
+      ...node,
+      groups: () => [...groups.values()].flatMap(group => this.#groups.get(group) ?? []),
+      groupNamed: (name: string) => this.group(name)
+    }
+    this.#cacheGroups = groups
+    this.#leases = new ReplicaLeases(context)
+    this.#receiver = new Receiver(context, this.#leases)
     this.#sender = new Sender(context, id => {
-      this.replication.onReplicasLost(id)
+      this.#replication.onReplicasLost(id)
       this.handOver.forgetReplacement(id)
     })
-    this.replication = new Replication(context, this.#sender)
+    this.#replication = new Replication(context, this.#sender)
     this.handOver = new HandOver(context, this.#sender, onProgress)
+  }
+
+  /** Returns what the read path of a new group calls. */
+  open (parts: GroupParts): TransferHooks {
+    const group = new TransferGroup(this.#context, parts)
+    const previous = this.#previousValues(group)
+    this.#groups.set(parts, group)
+    return {
+      fetch: (keys, now) => previous.fetch(keys, now),
+      serve: (request, now) => previous.serve(request, now),
+      stored: key => { this.#replication.stored(group, key) },
+      replicated: key => this.#replication.replicated(group, key),
+      configured: () => { this.#replication.ringChanged(group) },
+      get takenOver () { return group.takenOver },
+      get hasAnswered () { return previous.hasAnswered || group.settings.copies === 2 }
+    }
+  }
+
+  group (name: string): TransferGroup | undefined {
+    const parts = this.#cacheGroups.get(name)
+    return parts && this.#groups.get(parts)
+  }
+
+  #previousValues (group: TransferGroup): PreviousValues {
+    return new PreviousValues(this.#context, this.#receiver, this.#leases, group)
   }
 
   handleRequests (answerers: Answerers): void {
     answerers
-      .on(OFFER, (peer, offer) => this.receiver.receive(peer, offer))
+      .on(OFFER, (peer, offer) => this.#receiver.receive(peer, offer))
       .on(PULL, (peer, pull) => this.#sender.serve(peer, pull))
-      .on(WARM_UP, (peer, { group, keys }) => {
-        if (this.context.isPredecessor(peer)) void this.context.groups.get(group)?.transfer.previous.warmUp(keys)
+      .on(WARM_UP, (peer, { group: name, keys }) => {
+        const group = this.#context.isPredecessor(peer) ? this.group(name) : undefined
+        if (group !== undefined) void this.#previousValues(group).warmUp(keys)
       })
   }
 
   stop (): void {
-    for (const timer of this.#timers) this.context.clock.clearTimeout(timer)
-    for (const id of [...this.receiver.checks.keys()]) this.onGone(id)
-    this.replication.stop()
+    for (const timer of this.#timers) this.#context.clock.clearTimeout(timer)
+    for (const id of [...this.#receiver.checks.keys()]) this.onGone(id)
+    this.#replication.stop()
     this.handOver.stop()
   }
 
   onJoin (id: string): void {
-    const { network, groups } = this.context
-    this.receiver.onJoin(id)
+    const { network, groups } = this.#context
+    this.#receiver.onJoin(id)
     // this node may serve values whose keys go to the new member only while it is in contact with that member
-    void network.peer(id).touch().then(() => { for (const { memory } of groups.values()) memory.inTouch() })
+    void network.peer(id).touch().then(() => { for (const { memory } of groups()) memory.inTouch() })
   }
 
   /** A member has left or died, and the ring has changed if it owned keys. */
   onGone (id: string): void {
-    this.receiver.checks.delete(id)
+    this.#receiver.checks.delete(id)
     this.#sender.epochs.delete(id)
-    this.leases.end(id)
+    this.#leases.end(id)
   }
 
   /**
@@ -79,34 +119,38 @@ export class Transfers {
    * @param hasReturned - this node may have been declared dead, and others may have owned its keys meanwhile
    */
   ringChanged (hasReturned = false): void {
-    const { view, groups, clock } = this.context
-    const hasChanged = Array.from(groups.values(), ({ transfer }) => transfer.update(hasReturned)).includes(true)
+    const { view, groups, clock } = this.#context
+    let hasChanged = false
+    for (const group of groups()) {
+      const before = group.history.current
+      if (group.update(hasReturned)) hasChanged = true
+      if (group.history.current !== before) this.#replication.ringChanged(group, before)
+    }
     if (!view.isOpen) return
     this.#changedAt = clock.now()
-    this.leases.ringChanged(() => { this.handOver.ringChanged() })
+    this.#leases.ringChanged(() => { this.handOver.ringChanged() })
     if (!hasChanged) return
     this.handOver.ringChanged()
     for (const timer of this.#timers) clock.clearTimeout(timer)
     this.#timers = [
-      clock.setTimeout(() => { for (const { memory } of groups.values()) memory.dropDelivered() }, HANDED_OVER_TTL),
-      clock.setTimeout(() => { for (const { transfer } of groups.values()) transfer.settle() }, TAKE_OVER_WINDOW)
+      clock.setTimeout(() => { for (const { memory } of groups()) memory.dropDelivered() }, HANDED_OVER_TTL),
+      clock.setTimeout(() => { for (const group of groups()) group.settle() }, TAKE_OVER_WINDOW)
     ]
   }
 
   /** See {@link RingHistory.ownedLately}. A group that was closed has no history, and may have owned any key. */
   ownedLately (keys: readonly string[], group: string): boolean {
-    const { groups, clock } = this.context
-    const now = clock.now()
+    const now = this.#context.clock.now()
     if (now - this.#changedAt >= LEASE) return false
-    return !groups.has(group) || (groups.get(group) as Group).transfer.history.ownedLately(keys, now)
+    return !this.#cacheGroups.has(group) || this.group(group)?.history.ownedLately(keys, now) !== false
   }
 
   /** Resolves when the members have said which values they hold for this node, or after SETTLE_PATIENCE. */
   async settled (): Promise<void> {
-    const { view, groups, clock } = this.context
+    const { view, groups, clock } = this.#context
     const end = clock.now() + SETTLE_PATIENCE
     const isSettled = (): boolean =>
-      !Array.from(groups.values(), ({ transfer }) => transfer.previous.probeAll(clock.now())).includes(false)
+      !groups().map(group => this.#previousValues(group).probeAll(clock.now())).includes(false)
     while (view.isOpen && clock.now() < end && !isSettled()) await pause(clock, SETTLE_POLL)
   }
 }

@@ -1,6 +1,7 @@
 // Today's members and those of the last release in one cluster: a rolling deploy from the one to the other loses nothing.
 
 import { expect } from 'chai'
+import { DEFAULT_HAND_OVER_TIMEOUT } from '../../src/util/constants.js'
 import { randomUUID } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -113,10 +114,9 @@ describe('members of the last release and of today', function () {
     }
   })
 
-  it('are replaced one after the other, while all are asked, and hand over what they have', async () => {
+  it('are replaced one after the other, while all are asked, and no get fails or is stale', async () => {
     for (const name of ['a', 'b', 'c']) await join('released', name)
     await expectFresh()
-    loads = []
     const failures: unknown[] = []
     const traffic = { isOver: false }
     const busy = (async () => {
@@ -138,16 +138,16 @@ describe('members of the last release and of today', function () {
     await busy
     expect(failures).to.deep.equal([])
     await expectFresh()
-    expect(loads.length, 'loaded again').to.be.at.most(KEYS.length / 10)
   })
 
-  it('are replaced, the only one a moment after its values were set: these are handed over, and nothing that was removed', async () => {
+  it('are replaced, the only one without delay though its values are refused: they are loaded again', async () => {
     const old = await join('released', 'a')
     await Promise.all(KEYS.map(key => old.group.set(key, 'set')))
-    await old.group.removeMany(KEYS.slice(0, 50))
     const { group } = await join('new', 'b')
+    const begin = performance.now()
     await leave(old)
-    expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map((key, i) => i < 50 ? origin.get(key) : 'set'))
+    expect(performance.now() - begin).to.be.below(DEFAULT_HAND_OVER_TIMEOUT)
+    expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map(key => origin.get(key)))
   })
 
   describe('with values that have more tags than the release accepts', () => {

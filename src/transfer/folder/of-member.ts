@@ -46,7 +46,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
     mayTake: () => coherence.mayTakeOver(),
     take: (name, format, values, { heard, since }) => {
-      const group = groups.get(name)
+      const group = core.transfers.group(name)
       const now = init.clock.now()
       const current = values.filter(({ key, tags }) => coherence.log.isCurrent(name, key, tags, since, heard))
       // a codec without a format counts as the right one if it can decode a value
@@ -54,7 +54,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
       for (const value of readable) {
         if (group === undefined || group.memory.describe(value.key, now, 'owned') !== undefined) continue
         group.memory.put(value.key, value, now, 'owned')
-        group.transfer.takenOver++
+        group.takenOver++
       }
       return current.length === 0 || readable.length > 0 || awaitsCodec(name)
     }

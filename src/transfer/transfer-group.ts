@@ -1,81 +1,80 @@
-// One group's part in transfers. It gives the values their new roles when the ring changes, and is all that the read
-// path sees of this folder.
+// A group as the transfer sees it: its recent rings, and which values wait where. It gives the values their new roles
+// when the ring changes.
 
 import { TAKE_OVER_WINDOW } from '../util/constants.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
-import { PreviousValues } from './previous-values.js'
 import { RingHistory } from './ring-history.js'
+import { ValueSources } from './value-sources.js'
 import type { HashRing } from '../cluster/ring/hash-ring.js'
-import type { TransferHooks } from '../read/peers.js'
+import type { View } from '../cluster/view.js'
+import type { GroupParts } from '../read/peers.js'
 import type { Pulled } from '../rpc/messages/transfer.js'
-import type { ServedGet } from '../rpc/served-get.js'
-import type { Group, TransferContext } from './context.js'
-import type { Found } from './previous-values.js'
-import type { Transfers } from './transfers.js'
+import type { Network } from '../rpc/network.js'
+import type { Clock } from '../util/clock.js'
 
-export class GroupTransfer implements TransferHooks {
+export interface GroupContext {
+  readonly view: View
+  readonly network: Network
+  readonly clock: Clock
+  /** Whether a process has left the cluster or died. False for a member that the user removed, which may still run. */
+  readonly hasLeft: (id: string) => boolean
+}
+
+export class TransferGroup {
+  readonly name: string
+  readonly memory: GroupParts['memory']
+  readonly encoder: GroupParts['encoder']
+  readonly settings: GroupParts['settings']
   readonly history: RingHistory
-  readonly previous: PreviousValues
-  /** Counts the values that came from other members or from replicas instead of the loader. */
-  takenOver = 0
-  /** Whether other members may have local copies from here without having asked as readers do. */
-  hasAnswered = false
+  sources = new ValueSources()
   /** The members for which values wait here; undefined = the hand-over has not selected them yet. */
   receivers: ReadonlySet<string> | undefined = new Set()
+  /** Values may have lost their owner since the ring was last stable. */
+  mayHaveMoving = false
   /**
    * From this {@link Clock.now} on, members that have gone may have removed moving values without notifying this
    * member. Infinity = no value is in doubt.
    */
   doubtSince = Infinity
-  readonly #transfers: Transfers
-  readonly #context: TransferContext
-  readonly #group: Group
-  /** This member may have lost keys since the ring was last stable. */
-  #mayHaveMoving = false
+  /** Counts the values that came from other members, replicas or the folder instead of the loader. */
+  takenOver = 0
+  readonly #context: GroupContext
+  readonly #group: GroupParts
   #wasAlone: boolean
 
-  constructor (transfers: Transfers, group: Group) {
-    const { view } = this.#context = transfers.context
-    this.#transfers = transfers
+  constructor (context: GroupContext, group: GroupParts) {
+    this.#context = context
     this.#group = group
-    this.#wasAlone = view.size <= 1
-    this.history = new RingHistory(view.self)
-    this.previous = new PreviousValues(transfers, group)
+    this.name = group.name
+    this.memory = group.memory
+    this.encoder = group.encoder
+    this.settings = group.settings
+    this.history = new RingHistory(context.view.self)
+    this.#wasAlone = context.view.size <= 1
   }
 
-  // ---- for the read path; see TransferHooks ----
-
-  fetch (keys: readonly string[], now: number): Promise<Found> | undefined {
-    const isFutile = !this.previous.hasSources && !this.#mayHaveMoving && this.#group.settings.copies === 1
-    return isFutile ? undefined : this.previous.fetch(keys, now)
+  /** When the values that a member holds for this one lost their previous owner, at the earliest. */
+  movedAt (id: string): number {
+    const now = this.#context.clock.now()
+    return Math.max(this.sources.get(id)?.since ?? this.history.changedAt(now), now - TAKE_OVER_WINDOW)
   }
 
-  serve (request: ServedGet, now: number): Promise<void> {
-    this.hasAnswered = true
-    return this.previous.serve(request, now)
+  /** This member may have gained keys, whose values any member of the recent rings may hold. */
+  #expectValues (): void {
+    const { view: { self }, clock } = this.#context
+    const sources = new ValueSources()
+    for (const id of this.history.current.has(self) ? this.history.members : []) {
+      if (id !== self) sources.add(id, this.movedAt(id), clock.now(), false)
+    }
+    this.sources = sources
   }
-
-  stored (key: string): void {
-    this.#transfers.replication.stored(this.#group, key)
-  }
-
-  replicated (key: string): Promise<void> | undefined {
-    return this.#transfers.replication.replicated(this.#group, key)
-  }
-
-  configured (): void {
-    this.#transfers.replication.ringChanged(this.#group)
-  }
-
-  // ---- changes of the ring ----
 
   /** This member begins the group, and takes its keys over from the others, as one that joins does. */
   begin (): void {
     const { view, clock } = this.#context
-    const ring = view.ringOf(this.#group.name).current
-    this.history.record(ring, clock.now(), true)
-    this.previous.expect(ring.has(view.self) ? this.history.members : [])
+    this.history.record(view.ringOf(this.name).current, clock.now(), true)
+    this.#expectValues()
   }
 
   /**
@@ -83,10 +82,10 @@ export class GroupTransfer implements TransferHooks {
    * @param hasJoined - others may have owned this member's keys on rings that it has not seen
    * @returns whether anything has changed
    */
-  update (hasJoined = false): boolean {
+  update (hasJoined: boolean): boolean {
     const { view, clock } = this.#context
     const before = this.history.current
-    const ring = view.ringOf(this.#group.name).current
+    const ring = view.ringOf(this.name).current
     if (ring === before && !hasJoined) return false
     const wasOnlyOwner = before.peers.every(({ id }) => id === view.self)
     this.history.record(ring, clock.now(), hasJoined || wasOnlyOwner)
@@ -94,16 +93,15 @@ export class GroupTransfer implements TransferHooks {
     this.#group.onRingChange()
     // when other members are replaced, no value moves to or from this one, and its loads wait for nobody
     const keepsKeys = !hasJoined && ring.keepsKeys(view.self, before)
-    if (!keepsKeys) this.previous.expect(ring.has(view.self) ? this.history.members : [])
-    this.#reassign(ring, this.#mayHaveMoving && before.peers.some(({ id }) => !view.has(id)))
-    this.#mayHaveMoving ||= !keepsKeys && view.size > 1
-    if (ring !== before) this.#transfers.replication.ringChanged(this.#group, before)
+    if (!keepsKeys) this.#expectValues()
+    this.#reassign(ring, this.mayHaveMoving && before.peers.some(({ id }) => !view.has(id)))
+    this.mayHaveMoving ||= view.size > 1 && (!keepsKeys || this.settings.copies === 2)
     return true
   }
 
   /** The others were asked what members that have gone had removed. @param isComplete - they have reported all of it */
   resolveDoubt (isComplete: boolean): void {
-    if (this.doubtSince === Infinity && this.#group.memory.count('replica') === 0) return
+    if (this.doubtSince === Infinity && this.memory.count('replica') === 0) return
     this.receivers = undefined
     this.#reassign(this.history.current, true, isComplete)
   }
@@ -114,7 +112,7 @@ export class GroupTransfer implements TransferHooks {
    */
   #reassign (ring: HashRing, mayDoubt: boolean, isNotified?: boolean): void {
     const { view, network, hasLeft } = this.#context
-    const { memory } = this.#group
+    const { memory } = this
     // nobody notifies a member that is alone of removals, so it must hear from a new owner before it serves its values
     const wasAlone = this.#wasAlone
     this.#wasAlone = view.size <= 1
@@ -141,20 +139,20 @@ export class GroupTransfer implements TransferHooks {
     const lease = await network.peer(owner).touch()
     if (typeof lease !== 'object') return
     lease.need(clock.now() + TAKE_OVER_WINDOW)
-    this.#group.memory.inTouch()
+    this.memory.inTouch()
   }
 
   /** Whether values wait here for a member. @param mark - the fingerprint of that member's ring */
   holding (owner: string, mark: number): Pulled['holding'] {
     if (mark !== this.history.current.mark) return 'unknown'
-    return (this.receivers?.has(owner) ?? this.#group.memory.count('moving') > 0) ? 'some' : 'none'
+    return (this.receivers?.has(owner) ?? this.memory.count('moving') > 0) ? 'some' : 'none'
   }
 
   /** The ring has been stable for so long that no value moves any more. */
   settle (): void {
     const { self } = this.#context.view
-    this.#mayHaveMoving = false
+    this.mayHaveMoving = false
     this.receivers = new Set()
-    this.#group.memory.endTakeOver(key => placement(this.history.current, hash32(key), 2)[1] === self)
+    this.memory.endTakeOver(key => placement(this.history.current, hash32(key), 2)[1] === self)
   }
 }
