@@ -9,7 +9,7 @@ import type { TestCluster } from '../../src/integrations/testing/index.js'
 
 const later = (): Promise<void> => new Promise(resolve => { setImmediate(resolve) })
 
-describe('loaders in a circle', () => {
+describe('loaders in a cycle', () => {
   let cluster: TestCluster
   let names = 0
   before(async () => { cluster = await createTestCluster(3) })
@@ -42,7 +42,7 @@ describe('loaders in a circle', () => {
     const [a, b, c] = keys()
     const groups = chain({ [a]: b, [b]: c, [c]: a })
     const errors = await Promise.all([a, b, c].map((key, i) => rejection((groups[i] as Group<string>).get(key))))
-    for (const err of errors) expect(err).to.have.property('message').that.includes('in a circle')
+    for (const err of errors) expect(err).to.have.property('message').that.includes('in a cycle')
   })
 
   it('are none where many wait for one, or one for many', async () => {
@@ -62,12 +62,12 @@ describe('loaders in a circle', () => {
     }))
     for (let i = 1; i <= 100; i++) await group?.get(cluster.keyOwnedBy(0, names + i))
     expect(await rejection((group as Group<string>).get(key))).to.have.property('message').that.includes('did not settle')
-    expect(await rejection((group as Group<string>).get(key))).to.have.property('message').that.includes('in a circle')
+    expect(await rejection((group as Group<string>).get(key))).to.have.property('message').that.includes('in a cycle')
   })
 
   it('may be a closure that asks for its own key', async () => {
     const [group] = cluster.group<string>('own')
     const own = (): Promise<string> => group?.getOrSet('k', own) as Promise<string>
-    expect(await rejection(own())).to.have.property('message').that.includes('in a circle: "k" of "own" → "k" of "own"')
+    expect(await rejection(own())).to.have.property('message').that.includes('in a cycle: "k" of "own" → "k" of "own"')
   })
 })

@@ -156,7 +156,7 @@ describe('values that callers make', () => {
       expect(await group.getOrSet(key, async () => `was ${await group.get(key)}`)).to.equal('was undefined')
       await group.remove(key)
       for (const wait of [() => group.getOrSet(key, () => ''), () => group.claim(key)]) {
-        expect(await rejection(group.getOrSet(key, async () => { await wait(); return '' }))).to.have.property('message').that.includes('in a circle')
+        expect(await rejection(group.getOrSet(key, async () => { await wait(); return '' }))).to.have.property('message').that.includes('in a cycle')
       }
     })
 
