@@ -6,7 +6,7 @@ import { Usage } from '../observability/usage/usage.js'
 import { CacheGroup } from '../read/cache-group.js'
 import { groupSettings } from '../read/settings.js'
 import { systemClock } from '../util/clock.js'
-import { SIDE_DOOR_GROUPS } from '../util/constants.js'
+import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from './errors.js'
 import { GroupHandle } from './group-handle.js'
 import { nameOption } from './validation.js'
@@ -50,7 +50,7 @@ export class GroupRegistry {
   open<V> (name: string, options?: GroupOptions<V>, source?: GroupSettings<V>['source']): Group<V> {
     const { groups, memory } = this.#node
     nameOption('group name', name)
-    const settings = groupSettings(options ?? {}, SIDE_DOOR_GROUPS.includes(name) ? false : 'light top')
+    const settings = groupSettings(options ?? {}, HTTP_SERVER_GROUPS.includes(name) ? false : 'light top')
     if (source !== undefined) settings.source = source
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
     const existing = groups.get(name) as CacheGroup<V> | undefined
@@ -93,7 +93,7 @@ export class GroupRegistry {
       observer: monitor.metrics,
       memory,
       onStale: monitor.staleReporter(name),
-      usage: SIDE_DOOR_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
+      usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })
     group.isOnlyNamed = isOnlyNamed
     groups.set(name, group as CacheGroup<unknown>)

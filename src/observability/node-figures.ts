@@ -2,7 +2,7 @@
 // and, only while somebody watches, the most requested keys and the delay of the event loop. It also keeps ten minutes
 // of totals, for a page that is opened after an incident.
 
-import { SIDE_DOOR_GROUPS, VERSION } from '../util/constants.js'
+import { HTTP_SERVER_GROUPS, VERSION } from '../util/constants.js'
 import { Timers } from '../util/timers.js'
 import { Day } from './day.js'
 import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
@@ -161,7 +161,7 @@ export class NodeFigures {
 
   /** The application's groups, without those by which HTTP servers talk to each other. */
   get #cached (): Array<CacheGroup<unknown>> {
-    return [...this.#init.groups.values()].filter(({ name }) => !SIDE_DOOR_GROUPS.includes(name))
+    return [...this.#init.groups.values()].filter(({ name }) => !HTTP_SERVER_GROUPS.includes(name))
   }
 
   /**

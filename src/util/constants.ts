@@ -307,12 +307,13 @@ export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
 
 /**
- * The group by which side doors ask each other; see integrations/http-server/relay.ts. It is no cache, and counts in no
- * figures. Its name does not depend on a door's options, because the doors of a member may serve different groups.
+ * The groups through which HTTP servers relay requests (integrations/http-server/origin/owner-relay.ts) and lock keys.
+ * They cache nothing, and count in no figures. Their names do not depend on a server's options, because the servers of
+ * a member may serve different groups; members of version 0.1 use the same names.
  */
 export const RELAY_GROUP = 'side door: questions'
-export const TURNS_GROUP = 'side door: turns'
-export const SIDE_DOOR_GROUPS: readonly string[] = [RELAY_GROUP, TURNS_GROUP]
+export const LOCKS_GROUP = 'side door: turns'
+export const HTTP_SERVER_GROUPS: readonly string[] = [RELAY_GROUP, LOCKS_GROUP]
 
 /**
  * How long a process waits for others that have left a mark in its folder: members that start together know each other

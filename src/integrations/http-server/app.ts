@@ -4,7 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { Hono } from 'hono'
 import { secureHeaders } from 'hono/secure-headers'
 import { DuplicateGroupError } from '../../api/errors.js'
-import { MAX_NAME_BYTES, TURNS_GROUP } from '../../util/constants.js'
+import { MAX_NAME_BYTES, LOCKS_GROUP } from '../../util/constants.js'
 import { HotKeys, internalsOf } from '../internals.js'
 import { serveAssets } from './assets.js'
 import { isReady } from './context.js'
@@ -50,7 +50,7 @@ export function createApp (settings: SideDoorSettings, ask = askOrigin): HttpApp
     const isOfStore = own.origin === undefined && internals.isStore
     return [name, isOfStore ? storeGroup(cache.group(name)) : createGroup(name, own, settings, ask)]
   }))
-  const locks = lockGroups.get(cache) ?? cache.group(TURNS_GROUP)
+  const locks = lockGroups.get(cache) ?? cache.group(LOCKS_GROUP)
   lockGroups.set(cache, locks)
   const server: ServerState = { ...settings, internals, served, locks, hotKeys: new HotKeys() }
   const local = new LocalStatus(server)

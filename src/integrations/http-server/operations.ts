@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
-import { SIDE_DOOR_GROUPS } from '../../util/constants.js'
+import { HTTP_SERVER_GROUPS } from '../../util/constants.js'
 import { bufferOf } from './envelope.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
@@ -93,7 +93,7 @@ async function findGroup (server: ServerState, name: string, usesValues: boolean
   const { cache, internals } = server
   const served = server.served.get(name)
   if (served !== undefined) return served
-  if (usesValues || !internals.isStore || SIDE_DOOR_GROUPS.includes(name)) {
+  if (usesValues || !internals.isStore || HTTP_SERVER_GROUPS.includes(name)) {
     const known = Array.from(server.served.keys(), each => JSON.stringify(each)).join(', ')
     throw new HttpError(404, 'NoSuchGroup', `this server serves ${known}; the request names another group`)
   }

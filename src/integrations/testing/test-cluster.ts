@@ -198,7 +198,7 @@ export class TestCluster implements AsyncDisposable {
   async start (count: number): Promise<this> {
     try {
       for (let i = 0; i < count; i++) await this.#build({}, 0)
-      await Promise.all(this.#nodes.map(({ cache }) => cache.libp2p.start()))
+      await Promise.all(this.#nodes.map(async ({ cache }) => cache.libp2p.start()))
       await this.settled({ timeout: DEFAULT_SETTLED_TIMEOUT + 1_000 * count })
       return this
     } catch (err) {
@@ -237,7 +237,7 @@ export class TestCluster implements AsyncDisposable {
 
   async #end (): Promise<void> {
     await this.#adding
-    await Promise.all(this.#nodes.map(node => node.isLive ? node.kill(this.#network) : node.ended))
+    await Promise.all(this.#nodes.map(async node => node.isLive ? node.kill(this.#network) : node.ended))
   }
 
   /** Returns the side of each live node, by its index. @throws as {@link partition} */

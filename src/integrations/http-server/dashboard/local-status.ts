@@ -1,7 +1,7 @@
 // What one member knows without asking the others: its view of the cluster, its counts, its hottest keys and its recent
 // rates. This answers `/v1/status`, `/v1/members` and `/v1/events`.
 
-import { SIDE_DOOR_GROUPS } from '../../../util/constants.js'
+import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
 import { dropOldest } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
 import type { GroupStats, Member } from '../../../api/types/group.js'
@@ -159,7 +159,7 @@ export class LocalStatus {
   /** All groups of the member, except those through which HTTP servers talk to each other. */
   #groups (): Status['groups'] {
     const all = Object.entries(this.#server.cache.stats().groups)
-    return Object.fromEntries(all.filter(([name]) => !SIDE_DOOR_GROUPS.includes(name)))
+    return Object.fromEntries(all.filter(([name]) => !HTTP_SERVER_GROUPS.includes(name)))
   }
 
   /** Each member's share of the keys, by peer id. */
