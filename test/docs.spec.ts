@@ -37,6 +37,8 @@ describe('the documents', () => {
 
   it('quote warnings and errors correctly, and list every warning code', () => {
     const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => readFileSync(`${SRC}${file}`, 'utf8')).join('\n').replaceAll('\\`', '')
+      // a long message is written as several strings
+      .replaceAll(/[`'] \+\s+[`']/g, '')
     const manual = read('troubleshooting.md')
     const rows = manual.slice(manual.indexOf('## Warnings')).split('\n').filter(line => line.startsWith('| `')).map(line => line.split(' | '))
     expect(rows.length).to.be.greaterThan(30)
@@ -45,7 +47,9 @@ describe('the documents', () => {
       const parts = [...says.matchAll(/`([^`]+)`/g)].flatMap(([, text = '']) => text.split('…')).map(part => part.trim()).filter(part => /\w{4}/.test(part))
       expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
     }
-    const codes = new Set([...sources.matchAll(/(?:warn(?:ingOf|Once)?\(|',)\s*'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
+    const codes = new Set([...sources.matchAll(/'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
+    // an environment variable
+    codes.delete('GROUPCACHE_ZONE')
     expect(codes.size).to.be.greaterThan(20)
     expect([...codes].filter(code => !manual.includes(`\`${code}\``))).to.deep.equal([])
   })

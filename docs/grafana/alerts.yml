@@ -27,7 +27,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} of the members of {{ $labels.job }} died and did not come back'
-          description: The other members have taken over its keys. Start it again, or mark it on the live page as not coming back.
+          description: The other members have taken over its keys. Start it again, or dismiss it on the live page.
           manual: /manual#a-member-died
 
       - alert: GroupcacheMembersDisagree
