@@ -128,14 +128,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       groups,
       observer: monitor.metrics,
       warn: deduplicated(monitor.log.warn),
-      figures: question => monitor.figures.report(question),
-      onDay: day => { monitor.figures.day.merge(day) },
-      onDismiss: member => { monitor.figures.events.record('dismiss', member) },
       mayJoin,
       onMember: (kind, member) => {
         const id = member.peerId.toString()
         // in version 0.1 a removal resolves without any store, so weight 0 does not make such a member harmless
-        this.#folder?.onMember(id, kind, this.#cluster.isOld(id) ? undefined : member.weight)
+        this.#folder?.onMember(id, kind, this.#cluster.isLegacy(id) ? undefined : member.weight)
         monitor.onMember(kind, member)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()
@@ -154,9 +151,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#readiness.recheck()
       }
     })
-    const folder = (this.#folder =
-      settings.folder === undefined ? undefined : this.#openFolder(settings.folder, application))
-    this.#registry = new GroupRegistry({ settings, groups, memory, cluster, monitor, folder, log })
+    monitor.handleRequests(cluster.core)
+    if (settings.folder !== undefined) this.#folder = this.#openFolder(settings.folder, application)
+    this.#registry = new GroupRegistry({ settings, groups, memory, cluster, monitor, folder: this.#folder, log })
     this.#readiness = new Readiness(cluster.core, systemClock)
     const { follow } = this.#readiness.search
     this.#sources = new Sources({
@@ -275,7 +272,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await this.#cluster.handOver(this.#settings.handOver)
   }
 
-  /** Whether a hand-over of values to their new owners is pending or under way. */
+  /** Whether a hand-over of values to their new owners is pending or in progress. */
   get isHandingOver (): boolean {
     return this.#cluster.core.transfers.handOver.isPending
   }
@@ -328,7 +325,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   /** Records where this member's HTTP server listens, so that the pages of other members can show it. */
-  openDoor (address: string): void {
+  setHttpAddress (address: string): void {
     this.#monitor.figures.httpAddress = address
     this.#monitor.figures.events.count++
   }

@@ -15,13 +15,13 @@ import { MAX_MEMBERS, PROTOCOL_VERSION } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { warnOnce } from '../util/warnings.js'
 import { Admission } from './admission.js'
-import { Doorkeeper } from './doorkeeper.js'
+import { ConnectionGuard } from './connection-guard.js'
 import { encodeGroups } from './group-terms.js'
 import { LocalCaches } from './local-caches.js'
 import { thisMachine } from './machine.js'
 import { ManualMembership } from './manual-membership.js'
 import { TIMINGS } from './membership/timings.js'
-import { isPresent } from './membership/member-record.js'
+import { isLegacy, isPresent } from './membership/member-record.js'
 import { Membership } from './membership/membership.js'
 import { OwnAddresses } from './own-addresses.js'
 import { RingCore } from './ring-core.js'
@@ -32,7 +32,6 @@ import type { Warn } from '../util/warnings.js'
 import type { Whose } from './discovery/address-list.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { RingCoreInit } from './ring-core.js'
-import type { RosterInit } from './roster.js'
 import type { View } from './view.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -44,13 +43,11 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 const PROBE_SHARE = 0.4
 
 /** The libp2p node that the member runs in, and the member's settings. */
-export interface ClusterInit
-  extends
-  Pick<RosterInit, 'onMember' | 'onRing' | 'onGroups' | 'mayJoin'>,
-  Pick<
-      RingCoreInit,
-      'clock' | 'groups' | 'onHandOver' | 'onNameChecked' | 'observer' | 'figures' | 'onDay' | 'onDismiss'
-    > {
+export interface ClusterInit extends Pick<
+  RingCoreInit,
+  'clock' | 'random' | 'groups' | 'observer' | 'mayJoin' | 'onMember' | 'onRing' | 'onGroups' | 'onHandOver' |
+  'onNameChecked'
+> {
   components: GroupcacheComponents
   /** The options of the node; see api/settings.ts. */
   settings: {
@@ -66,7 +63,6 @@ export interface ClusterInit
   application: string | undefined
   /** The `name` option, or else host and pid. */
   displayName: string
-  random: () => number
   log: Logger
   /** Writes a network problem to the operator's log, once for each subject. */
   warn: Warn
@@ -87,7 +83,7 @@ export class Cluster {
   readonly #links: GossipLinks | undefined
   readonly #shared: SharedAddresses
   readonly #addresses: OwnAddresses
-  readonly #doorkeeper: Doorkeeper
+  readonly #guard: ConnectionGuard
   /** Peers of other applications, and of protocols 1.0 and 1.1. At most MAX_MEMBERS. */
   readonly #refused = new Map<string, true>()
   /** Undefined if the user named the cluster, or its members. */
@@ -152,6 +148,7 @@ export class Cluster {
         protocols: requestProtocols(prefix),
         relayProtocol: `${prefix}/relay/1.2.0`,
         timeout: settings.rpc.timeout,
+        nameOf: this.#nameOf,
         dialler,
         registrar: components.registrar,
         log,
@@ -160,13 +157,7 @@ export class Cluster {
       }
     })
     const { view, network, roster } = this.core
-    this.#doorkeeper = new Doorkeeper({
-      connectionManager: components.connectionManager,
-      events: components.events,
-      registrar: components.registrar,
-      upgrader: components.upgrader,
-      network
-    })
+    this.#guard = new ConnectionGuard(components, network)
     this.#pathProbe = new PathProbe({
       protocol: `${prefix}/passage/1.2.0`,
       dialler,
@@ -265,7 +256,7 @@ export class Cluster {
         ping: (id, timeout) => network.ping(id, timeout),
         pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
       },
-      onGivenUp: () => { this.core.onDeclaredDead() },
+      onDeclaredDead: () => { this.core.onDeclaredDead() },
       onChange: change => {
         roster.apply(change)
         // the connection is useless now, and would be mistaken for a live one if the member came back
@@ -280,7 +271,7 @@ export class Cluster {
     this.#isStarted = true
     await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
     components.events.addEventListener('peer:disconnect', this.#onDisconnect)
-    this.#doorkeeper.start()
+    this.#guard.start()
     this.#topology = await components.registrar.register(this.#exchange.protocol, {
       // one side of a connection is enough to start the exchange
       onConnect: (peer, { direction }) => {
@@ -368,7 +359,7 @@ export class Cluster {
     if (this.#gossip === undefined) this.#membership.stop()
     this.#shared.stop()
     components.events.removeEventListener('peer:disconnect', this.#onDisconnect)
-    this.#doorkeeper.stop()
+    this.#guard.stop()
     if (this.#topology !== undefined) components.registrar.unregister(this.#topology)
     await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#pathProbe.stop()])
     // manual members stay: it was the user who named them
@@ -398,8 +389,8 @@ export class Cluster {
   }
 
   /** Whether a member may run version 0.1. */
-  isOld (id: string): boolean {
-    return this.#membership.all().some(record => record.id === id && record.lease === undefined)
+  isLegacy (id: string): boolean {
+    return this.#membership.all().some(record => record.id === id && isLegacy(record))
   }
 
   /** Puts a peer that this node has reached on the ring. */

@@ -5,7 +5,7 @@ import { Coherence } from '../invalidation/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../api/errors.js'
 import { Answerers } from '../rpc/answerers.js'
 import { Network } from '../rpc/network.js'
-import { DAY, DISMISS, FIGURES, PING, PROBE } from '../rpc/messages/cluster.js'
+import { PING, PROBE } from '../rpc/messages/cluster.js'
 import { areClientOnly, isLegacy } from './membership/member-record.js'
 import { handleReads } from '../read/handlers.js'
 import { NameCheck } from './name-check.js'
@@ -15,7 +15,6 @@ import { Transfers } from '../transfer/transfers.js'
 import { LEASE } from '../util/constants.js'
 import type { Member } from '../api/types/group.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
-import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { Probed } from '../rpc/messages/cluster.js'
 import type { NetworkInit } from '../rpc/network.js'
 import type { NameCheckInit } from './name-check.js'
@@ -29,7 +28,7 @@ import type { CacheGroup } from '../read/cache-group.js'
 
 /**
  * The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone"
- * before its patience ends (cluster/membership/reach.ts), or it waits for a lease.
+ * before its patience ends (cluster/membership/reachability.ts), or it waits for a lease.
  */
 const FORMER_PATIENCE = 200
 
@@ -41,20 +40,14 @@ export interface RingCoreInit extends RosterInit {
   /** Milliseconds that a member has to answer when another one wants to know whether it does. */
   probeTimeout: number
   observer?: NetworkInit['observer']
-  /** Returns this node's figures to a member that asks. */
-  figures: (question: FiguresQuestion) => Figures
-  /** A leaving member has sent the figures of its last day; see observability/day.ts. */
-  onDay?: ((day: Uint8Array) => void) | undefined
-  /** Another member reports that a dead member was dismissed: it is not coming back. */
-  onDismiss?: ((member: { name: string; id: string }) => void) | undefined
   network: Pick<
     NetworkInit,
-    'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent'
+    'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent' | 'nameOf'
   >
   /** See {@link SuccessionInit.take}. @default this node has its own ring position from the start */
   takePosition?: SuccessionInit['take'] | undefined
-  /** With manual membership there are no strangers, and no changes to announce. */
-  membership: () => Pick<Membership, 'self' | 'all'> & Partial<Pick<Membership, 'get' | 'strangers' | 'take'>>
+  /** With manual membership there are no candidates, and no changes to announce. */
+  membership: () => Pick<Membership, 'self' | 'all'> & Partial<Pick<Membership, 'get' | 'candidates' | 'take'>>
   onHandOver: (progress: HandOverProgress) => void
   onNameChecked: NameCheckInit['onAnswer']
 }
@@ -64,6 +57,8 @@ export class RingCore {
   readonly view: View
   readonly coherence: Coherence
   readonly network: Network
+  /** Each part of a node registers the handlers of its own requests here. */
+  readonly answerers: Answerers
   readonly transfers: Transfers
   readonly names: NameCheck
   readonly succession: Succession
@@ -83,7 +78,7 @@ export class RingCore {
     })
     const view = this.view = this.roster.view
     this.#ring = view.ring
-    const answerers = new Answerers(request => {
+    const answerers = this.answerers = new Answerers(request => {
       const group = this.#group(request.group)
       view.askedBy(request.peer, request.group)
       return group.serve(request)
@@ -106,7 +101,7 @@ export class RingCore {
       groups,
       onStandstill: () => { this.transfers.ringChanged(true) },
       isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
-      strangers: () => init.membership().strangers ?? [],
+      candidates: () => init.membership().candidates ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
       hasOldMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
@@ -137,29 +132,11 @@ export class RingCore {
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
     this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
 
-    this.#handleClusterRequests(answerers)
+    answerers.on(PROBE, (_peer, member) => this.#probe(member))
     this.coherence.handleRequests(answerers)
     handleReads(answerers, name => this.#group(name))
     this.transfers.handleRequests(answerers)
     this.succession.handleRequests(answerers)
-  }
-
-  /** Registers the handlers of the requests that concern the cluster as a whole. */
-  #handleClusterRequests (answerers: Answerers): void {
-    answerers
-      .on(PROBE, (_peer, member) => this.#probe(member))
-      .on(FIGURES, (_peer, question) => {
-        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
-        return this.#init.figures(question)
-      })
-      .on(DAY, (peer, day) => {
-        this.view.checkMember(peer)
-        this.#init.onDay?.(day)
-      })
-      .on(DISMISS, (peer, member) => {
-        this.view.checkMember(peer)
-        this.#init.onDismiss?.(member)
-      })
   }
 
   /**

@@ -25,7 +25,7 @@ export type GroupInternals<V> = Pick<GroupHandle<V>, 'loadAt' | 'lapses'>
  * may come from another copy of this package, so these names have to stay.
  */
 export type MemberInternals = Pick<GroupcacheService,
-  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'openDoor' | 'isRunning' | 'isStore' | 'refusesBytes'>
+  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'setHttpAddress' | 'isRunning' | 'isStore' | 'refusesBytes'>
 
 /** Used if an application passes its own implementation of `Groupcache`. */
 const NO_INTERNALS: MemberInternals = {
@@ -33,7 +33,7 @@ const NO_INTERNALS: MemberInternals = {
   wideRemovals: () => [],
   ownerOf: () => undefined,
   dismiss () {},
-  openDoor () {},
+  setHttpAddress () {},
   isRunning: false,
   isStore: false,
   refusesBytes: () => false

@@ -69,7 +69,7 @@ export class CatchUp {
 
   /** This node is about to take over values from another member. */
   onTakeOver (): void {
-    this.#knownAtTakeOver ??= new Set([...this.#ports.view.others(), ...this.#ports.strangers()])
+    this.#knownAtTakeOver ??= new Set([...this.#ports.view.others(), ...this.#ports.candidates()])
   }
 
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */

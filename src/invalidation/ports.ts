@@ -24,7 +24,7 @@ export interface Ports {
   /** Whether a member of version 0.1, which ignores the removal of a tag from every group, may hold values. */
   readonly hasOldMembers: () => boolean
   /** Peers that members name as present, but that have not spoken to this node yet. */
-  readonly strangers: () => readonly string[]
+  readonly candidates: () => readonly string[]
   /** Called after this process was frozen for `elapsed` milliseconds: the others may have declared it dead. */
   readonly onStandstill: (elapsed: number) => void
 }
@@ -43,6 +43,7 @@ export interface ClusterView {
   readonly isOpen: boolean
   /** Whether the peer is a member. */
   has (id: string): boolean
+  get (id: string): { readonly displayName?: string } | undefined
   /** All members but this node. */
   others (): readonly string[]
   ringOf (group: string): { owner (key: string): string | undefined, successor (key: string): string | undefined }

@@ -208,7 +208,8 @@ export class Remover {
     if (unreached !== undefined) {
       const [id, cause] = unreached
       if (cause instanceof LargePacketsLostError) await this.#remove(announced.removal, isAbandoned)
-      throw new OwnerUnreachableError({ group, key, peerId: network.peer(id).peerId, cause })
+      const { peerId } = network.peer(id)
+      throw new OwnerUnreachableError({ group, key, peerId, displayName: view.get(id)?.displayName, cause })
     }
     if (wait === 'owner') void this.#followUp(announced, key)
   }

@@ -10,6 +10,7 @@ import { OperatorLog } from './operator-log.js'
 import type { Member } from '../api/types/group.js'
 import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
 import type { Cluster } from '../cluster/cluster.js'
+import type { RingCore } from '../cluster/ring-core.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { StaleAnswers } from '../read/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
@@ -51,6 +52,23 @@ export class Monitor {
       onSample: groups => { this.log.groups(groups) }
     })
     this.metrics = metrics && new NodeMetrics(metrics, this.figures, node)
+  }
+
+  /** Registers the handlers of the requests that other monitors send. */
+  handleRequests ({ answerers, view }: RingCore): void {
+    answerers
+      .on(FIGURES, (_peer, question) => {
+        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
+        return this.figures.report(question)
+      })
+      .on(DAY, (peer, day) => {
+        view.checkMember(peer)
+        this.figures.day.merge(day)
+      })
+      .on(DISMISS, (peer, member) => {
+        view.checkMember(peer)
+        this.figures.events.record('dismiss', member)
+      })
   }
 
   start (): void {

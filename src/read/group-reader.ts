@@ -281,8 +281,8 @@ export class GroupReader<V> {
       // the members that load the group failed or could not be asked: that is an error, not a miss
       if (earlier !== undefined && ring.loadedUnder(key) !== undefined) {
         if (isLoadFailure(earlier)) throw earlier
-        const { peerId } = this.group.member(ring.owner(key) ?? peers.self)
-        throw new OwnerUnreachableError({ group: name, key, peerId, cause: earlier })
+        const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
+        throw new OwnerUnreachableError({ group: name, key, peerId, displayName, cause: earlier })
       }
       counts.misses++
       flight.settle(NOTHING)

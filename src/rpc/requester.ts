@@ -27,6 +27,8 @@ export interface RequesterSettings {
   /** Milliseconds that a peer may stay silent with a request open, and for which it is then not asked. */
   timeout: number
   observer?: Observer | undefined
+  /** How error messages name a peer. @default by its id */
+  nameOf?: (id: string) => string
   /** For large values that wait to be sent, and that are being received. @default one for each stream */
   outgoing?: ByteBudget
   incoming?: ByteBudget
@@ -194,7 +196,10 @@ export class Requester implements Watched {
       if (this.pending > 0 && this.contact.isLost(now)) throw lostTouch(this.pending)
       reader.add(data)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
-        this.#onAnswer(frame.readUInt32BE(1), frame[0] === FrameType.failed ? readFailure(frame) : frame)
+        const answer = frame[0] === FrameType.failed
+          ? { ...readFailure(frame), displayName: this.#settings.nameOf?.(this.#init.peer.toString()) }
+          : frame
+        this.#onAnswer(frame.readUInt32BE(1), answer)
       }
     } catch (err) {
       this.close(err as Error)

@@ -54,7 +54,7 @@ describe('a loader', () => {
     const err = await rejection(a.get(key))
     const owner = a.owner(key).peerId.toString()
     expect(err).to.be.instanceOf(LoadError).and.include({ key, group: a.name }).and.have.nested.property('cause.message', 'no such user')
-    expect([String(err.peerId), err.message]).to.deep.equal([owner, `loading "${key}" of group "${a.name}" failed at ${owner}: no such user`])
+    expect([String(err.peerId), err.message]).to.deep.equal([owner, `loading "${key}" of group "${a.name}" failed at ${a.owner(key).displayName}: no such user`])
     expect(err.stack).to.not.include('RangeError')
     expect(a.stats().loads).to.equal(0)
   })

@@ -39,7 +39,7 @@ export function startMembership ({ addresses = ['/m'], isStarted = true, timing 
     random: seeded(7),
     timing: { ...TIMINGS.lan, ...timing },
     onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) },
-    onGivenUp: () => { changes.push('given up') },
+    onDeclaredDead: () => { changes.push('given up') },
     transport: {
       publish: news => { published.push(news) },
       exchange: async id => { exchanged.push(id) },

@@ -29,7 +29,7 @@ export interface MembershipParts extends Omit<MembershipContext, 'timers'> {
   self: MemberRecord
   onChange: (change: MemberChange) => void
   /** Called when another member has declared this node dead, before this node refutes that. */
-  onGivenUp?: () => void
+  onDeclaredDead?: () => void
 }
 
 export class Membership {
@@ -87,7 +87,7 @@ export class Membership {
   }
 
   /** Peers that members name as present, but that have not sent this node their own record yet. */
-  get strangers (): string[] {
+  get candidates (): string[] {
     return [...this.#candidates.pending.keys()]
   }
 
@@ -227,7 +227,7 @@ export class Membership {
     if (state === 'left' || record.incarnation < incarnation) return
     if (record.incarnation === incarnation && isSameState(record, this.self)) return
     if (record.state === 'suspect') this.#detector.awareness.worse()
-    if (record.state === 'dead') this.#context.onGivenUp?.()
+    if (record.state === 'dead') this.#context.onDeclaredDead?.()
     this.#accusedAt = Math.max(this.#accusedAt, record.incarnation)
     this.#sendRefutation()
   }

@@ -73,14 +73,14 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
   })
   const { port } = server.address() as AddressInfo
   const internals = internalsOf(settings.cache)
-  internals.openDoor(`${settings.host}:${port}`)
+  internals.setHttpAddress(`${settings.host}:${port}`)
   return {
     url: `http://${settings.host.includes(':') ? `[${settings.host}]` : settings.host}:${port}`,
     port,
     groups: app.groups,
     async close () {
       isClosing = true
-      internals.openDoor('')
+      internals.setHttpAddress('')
       app.close()
       const closed = once(server, 'close')
       // not the HTTP server's own close(), which would cut off responses whose last bytes are still in flight

@@ -46,6 +46,8 @@ export interface Failure {
   readonly message: string
   /** The error's other properties, as a MessagePack object. */
   readonly details?: Uint8Array | undefined
+  /** The name of the member that sent it. The asking end adds it. */
+  displayName?: string | undefined
 }
 
 /** Limit on {@link Failure.details}. */

@@ -133,11 +133,12 @@ function peersIn (message: string): PeerId[] {
 }
 
 /** Rebuilds the error of another member. An unknown status becomes a plain Error. */
-export function toError ({ status, message, details }: Failure, group: string, key: string, peerId: PeerId): Error {
+export function toError (failure: Failure, group: string, key: string, peerId: PeerId): Error {
+  const { status, message, details, displayName } = failure
   const cause = causeOf(message, details)
   switch (status) {
     case Status.loadFailed:
-      return new LoadError({ group, key, peerId, cause })
+      return new LoadError({ group, key, peerId, displayName, cause })
     case Status.codecFailed:
       return new CodecError({ group, key, peerId, cause, action: 'encode' })
     case Status.valueTooLarge:

@@ -47,7 +47,6 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const { self, timing, machine, log } = init
   const groups = new Map<string, CacheGroup<unknown>>()
   const core: RingCore = new RingCore({
-    figures: () => { throw new Error('a simulated member has no figures') },
     self,
     clock,
     random,
@@ -80,7 +79,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     random,
     transport: transport.forMembership(),
     timing,
-    onGivenUp: () => { core.onDeclaredDead() },
+    onDeclaredDead: () => { core.onDeclaredDead() },
     onChange: change => {
       core.roster.apply(change)
       if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))

@@ -41,6 +41,7 @@ export class FakeNetwork implements ClusterView, RemovalNetwork {
     this.ring = ring
   }
 
+  get (): undefined {}
   has (id: string): boolean { return this.ring.includes(id) }
   others (): string[] { return this.ring.filter(id => id !== this.self) }
   ringOf (): this { return this }

@@ -33,7 +33,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     isClientOnly: () => false,
     lacksLease: () => false,
     hasOldMembers: () => false,
-    strangers: () => network.named,
+    candidates: () => network.named,
     onStandstill: () => {}
   }
   const coherence = new Coherence(ports)

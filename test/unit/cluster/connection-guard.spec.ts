@@ -4,35 +4,35 @@ import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { Doorkeeper } from '../../../src/cluster/doorkeeper.js'
+import { ConnectionGuard } from '../../../src/cluster/connection-guard.js'
 import { hangUp } from '../../../src/transport/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
+import type { GroupcacheComponents } from '../../../src/index.js'
 import type { Peer } from '../../../src/rpc/peer.js'
-import type { Connection, Libp2pEvents, Upgrader } from '@libp2p/interface'
+import type { Connection, Libp2pEvents } from '@libp2p/interface'
 
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
 /** Of a node with these connections, that refuses nobody. */
-function doorkeeperOf (...connections: Connection[]): { doorkeeper: Doorkeeper, events: TypedEventEmitter<Libp2pEvents> } {
+function guardOf (...connections: Connection[]): { guard: ConnectionGuard, events: TypedEventEmitter<Libp2pEvents> } {
   const events = new TypedEventEmitter<Libp2pEvents>()
-  const doorkeeper = new Doorkeeper({
+  const guard = new ConnectionGuard({
     connectionManager: { getConnections: () => connections },
     events,
     registrar: { getProtocols: () => [] },
-    upgrader: {} as Upgrader,
-    network: { peer: () => ({ logViolation: () => {} }) as unknown as Peer }
-  })
-  return { doorkeeper, events }
+    upgrader: {}
+  } as unknown as GroupcacheComponents, { peer: () => ({ logViolation: () => {} }) as unknown as Peer })
+  return { guard, events }
 }
 
-describe('a doorkeeper', () => {
+describe('a connection guard', () => {
   it('that starts again does not patch an open connection twice', () => {
     const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: new Uint8Array(0) } }
-    const { doorkeeper } = doorkeeperOf({ remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection)
+    const { guard } = guardOf({ remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection)
     const sends = new Set([muxer.send])
     for (let i = 0; i < 3; i++) {
-      doorkeeper.start()
-      doorkeeper.stop()
+      guard.start()
+      guard.stop()
       sends.add(muxer.send)
     }
     expect(sends.size).to.equal(2)
@@ -44,24 +44,24 @@ describe('a doorkeeper', () => {
       const stream = { protocol: '', direction: 'inbound', onData: () => {}, send: () => true, readBuffer: new Uint8ArrayList(new Uint8Array(8).fill(0xff)), aborted: 0, abort: () => { stream.aborted++ } }
       const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => stream, streams: [stream], decoder: { buffer: new Uint8Array(0) } }
       const connection = { remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection
-      const { doorkeeper, events } = doorkeeperOf(...(opened === 1 ? [] : [connection]))
-      doorkeeper.start()
+      const { guard, events } = guardOf(...(opened === 1 ? [] : [connection]))
+      guard.start()
       if (opened === 1) events.safeDispatchEvent('connection:open', { detail: connection })
-      doorkeeper.stop()
+      guard.stop()
       expect(stream.aborted).to.equal(opened)
     })
   }
 
   it('ends a multiplexer that was put on a connection just as it closed, and so leaves no timer', async () => {
     const timers = new TimerWatch()
-    const { doorkeeper, events } = doorkeeperOf()
-    doorkeeper.start()
+    const { guard, events } = guardOf()
+    guard.start()
     const [maConn] = multiaddrConnectionPair()
     maConn.abort(new Error('gone'))
     const muxer = yamux()().createStreamMuxer(maConn)
     const connection = { remotePeer: PEER, status: maConn.status, abort: (err: Error) => { muxer.abort(err) }, log: maConn.log } as unknown as Connection
     events.safeDispatchEvent('connection:open', { detail: connection })
-    doorkeeper.stop()
+    guard.stop()
     const left = await timers.left()
     // where the test fails, nothing keeps the process alive
     hangUp(connection, new Error('over'))
