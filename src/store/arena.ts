@@ -109,11 +109,3 @@ export class Arena {
     return number
   }
 }
-
-/** One piece of memory, as bytes and as words of 32 bits. */
-export interface Memory { readonly bytes: Uint8Array, readonly words: Uint32Array }
-
-/** Copies a value; both offsets must be word-aligned. Up to three bytes after the value may be copied too. */
-export function copyWords (from: Memory, at: number, to: Uint32Array, toAt: number, length: number): void {
-  to.set(from.words.subarray(at >>> 2, (at + length + 3) >>> 2), toAt >>> 2)
-}

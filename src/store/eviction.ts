@@ -147,8 +147,9 @@ export class Eviction<V> {
     this.table.chances[slot] = uses - 1
   }
 
-  /** Deletes an entry, and remembers its use count. @param isForRoom - more room would have kept it */
+  /** Deletes an entry, if there is one, and remembers its use count. @param isForRoom - more room would have kept it */
   delete (slot: number, isForRoom = false): void {
+    if (slot === NONE) return
     const { table } = this
     if ((table.list[slot] as number) <= PROVEN) {
       this.#ghosts.add(table.hash[slot] as number, table.uses[slot] as number, isForRoom, this.mainItems)

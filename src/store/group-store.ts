@@ -287,8 +287,8 @@ export class GroupStore<V> {
     const previous = this.#slotOf(key, false, hash)
     // popularity belongs to the key
     const popularUntil = table.popularUntil[previous] as number
-    this.#delete(previous)
-    if (list === NEW) this.#delete(this.#slotOf(key, true, hash))
+    this.#eviction.delete(previous)
+    if (list === NEW) this.#eviction.delete(this.#slotOf(key, true, hash))
     const isUseful =
       ttl > 0 || this.#staleTime(staleWhileRevalidate, bytes) > 0 || this.#staleTime(staleIfError, bytes) > 0
     const keyForm = keyFormOf(key)
@@ -339,13 +339,13 @@ export class GroupStore<V> {
         continue
       }
       // the key becomes a string only if some entry has its hash
-      if (table.find(hash, true) !== NONE) this.#delete(table.find(hash, true, record.key))
+      if (table.find(hash, true) !== NONE) this.#eviction.delete(table.find(hash, true, record.key))
       if (!isReplica && table.find(hash, false) !== NONE) {
         const previous = table.find(hash, false, record.key)
         if (table.lease[previous] === undefined && now < (table.freshUntil[previous] as number) && previous !== NONE) {
           continue
         }
-        this.#delete(previous)
+        this.#eviction.delete(previous)
       }
       const cost = entryCost(keyForm, length, tags)
       if (cost > capacity || !this.#makeRoom(hash, cost, now, victims)) continue
@@ -430,10 +430,6 @@ export class GroupStore<V> {
     this.sweep()
   }
 
-  #delete (slot: number): void {
-    if (slot !== NONE) this.#eviction.delete(slot)
-  }
-
   #clearList (list: number): void {
     while (this.#table.itemsIn[list] !== 0) this.#table.delete(this.#table.oldest(list))
   }
@@ -493,7 +489,7 @@ export class GroupStore<V> {
     )
   }
 
-  /** Forgets which values were sent; see {@link Snapshot.markSent}. */
+  /** Clears the marks of {@link Snapshot.markSent}. */
   clearSent (): void {
     this.#table.isSent.fill(0)
   }
@@ -506,26 +502,25 @@ export class GroupStore<V> {
   }
 
   /** The number of entries with a role. Moving values count until they are delivered. */
-  count (role: Role): number {
+  count (role: 'owned' | 'moving' | 'replica'): number {
     this.sweep()
     const { itemsIn, moving } = this.#table
-    if (role === 'owned') return this.#eviction.mainItems - moving
-    return role === 'moving'
-      ? moving
-      : (itemsIn[role === 'copy' ? COPY : role === 'replica' ? REPLICA : FALLBACK] as number)
+    if (role === 'replica') return itemsIn[REPLICA] as number
+    return role === 'moving' ? moving : this.#eviction.mainItems - moving
   }
 
   stats (): Pick<GroupStats, 'evictions' | 'items' | 'bytes' | `${'hot' | 'second'}${'Items' | 'Bytes'}`> {
     this.sweep()
     const eviction = this.#eviction
+    const { itemsIn, bytesIn } = this.#table
     return {
       evictions: eviction.count,
       items: eviction.mainItems,
       bytes: eviction.mainBytes,
-      hotItems: this.count('copy') + this.count('fallback'),
+      hotItems: (itemsIn[COPY] as number) + (itemsIn[FALLBACK] as number),
       hotBytes: eviction.hotBytes,
       secondItems: this.count('replica'),
-      secondBytes: this.#table.bytesIn[REPLICA] as number
+      secondBytes: bytesIn[REPLICA] as number
     }
   }
 

@@ -206,7 +206,7 @@ export class MovingLease extends NewOwnerLease {
    * @param wereOwned - this member owned the values until now. Others are not served before contact: 1. this member is
    * cut off from their last owner; 2. the key moves on; 3. that owner has waited out its lease, and finishes a removal
    */
-  constructor (owner: string, change: Change, wereOwned = false) {
+  constructor (owner: string, change: Change, wereOwned: boolean) {
     super(owner, change)
     this.#wereOwned = wereOwned
   }

@@ -22,9 +22,7 @@ export class RingChange<V> {
   readonly #clock: Clock
   readonly #onOwned: ((key: string) => void) | undefined
   /** Values with the same lease and the same new owner share one fate. By lease, then by owner. */
-  readonly #fates = new Map<Lease | undefined, Map<string, Fate>>()
-  /** The leases of values that became this member's own only to move on, by new owner. */
-  readonly #passing = new Map<string, Lease>()
+  readonly #fates = new Map<Lease | undefined | null, Map<string, Fate>>()
   /**
    * The sweep has visited the slots from this one on. It goes downwards: a predecessor sends its hottest values first,
    * so those end up as the most recently used.
@@ -78,28 +76,23 @@ export class RingChange<V> {
     }
     if (list === REPLICA && table.find(hash, false) !== NONE) {
       // the replica replaces a copy of the same key, since it knows the value's age and whole ttl
-      const served = table.find(hash, false, table.keyOf(slot))
-      if (served !== NONE) eviction.delete(served)
+      eviction.delete(table.find(hash, false, table.keyOf(slot)))
     }
     // whoever has received the value so far is not its next owner
     table.isSent[slot] = 0
-    const next = owner === ring.self ? undefined : this.#passingTo(owner)
+    const next = owner === ring.self ? undefined : this.#fateOf(null, owner, now) as Lease
     table.move(slot, list === PROVEN ? PROVEN : NEW, next)
     if (next === undefined) this.#onOwned?.(table.keyOf(slot))
   }
 
-  #passingTo (owner: string): Lease {
-    let lease = this.#passing.get(owner)
-    if (lease === undefined) this.#passing.set(owner, lease = new MovingLease(owner, this.#change))
-    return lease
-  }
-
-  #fateOf (lease: Lease | undefined, owner: string, now: number): Fate {
+  /** @param lease - undefined = the values were this member's own; null = they became its own only to move on */
+  #fateOf (lease: Lease | undefined | null, owner: string, now: number): Fate {
     let fates = this.#fates.get(lease)
     if (fates === undefined) this.#fates.set(lease, fates = new Map<string, Fate>())
     let fate = fates.get(owner)
     if (fate === undefined) {
-      fates.set(owner, fate = lease?.fate(owner, this.#change, now) ?? new MovingLease(owner, this.#change, true))
+      fate = lease?.fate(owner, this.#change, now) ?? new MovingLease(owner, this.#change, lease === undefined)
+      fates.set(owner, fate)
     }
     return fate
   }
@@ -108,7 +101,7 @@ export class RingChange<V> {
   inTouch (): void {
     this.sweep()
     const now = this.#clock.now()
-    for (const fates of [this.#passing, ...this.#fates.values()]) {
+    for (const fates of this.#fates.values()) {
       for (const fate of fates.values()) if (typeof fate === 'object') fate.isRunning(now)
     }
   }

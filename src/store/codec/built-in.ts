@@ -1,17 +1,17 @@
-// The codecs `bytes` and `json`, and how the codecs that come with groupcache are told from others.
+// The codecs `bytes` and `json`, and how the codecs that come with groupcache are recognised.
 
 import { markAsUntransferable } from 'node:worker_threads'
-import { DEFAULT_FORMAT } from '../../util/constants.js'
+import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { show } from '../../api/errors.js'
 import { ofProcess } from '../../util/of-process.js'
 import type { Codec } from '../../api/types/group.js'
-import type { Tell } from './kinds.js'
+import type { Report } from './kinds.js'
 
 interface Traits {
   /** Names how values are written. */
   readonly format: string
   /** Like `encode`, but also reports how instances of classes were converted. */
-  readonly telling: ((value: never, tell: Tell) => Uint8Array) | undefined
+  readonly reporting: ((value: never, report: Report) => Uint8Array) | undefined
 }
 
 /** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
@@ -29,8 +29,12 @@ const traitsOf = (codec: object): Traits | undefined => known.get(encodeOf(codec
  * encoding.
  * @returns the codec
  */
-export function builtIn<V> (format: string, codec: Codec<V>, telling?: (value: V, tell: Tell) => Uint8Array): Codec<V> {
-  known.set(encodeOf(codec), { format, telling })
+export function builtIn<V> (
+  format: string,
+  codec: Codec<V>,
+  reporting?: (value: V, report: Report) => Uint8Array
+): Codec<V> {
+  known.set(encodeOf(codec), { format, reporting })
   return codec
 }
 
@@ -61,9 +65,9 @@ export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
 
-export function encodeWith<V> (codec: Codec<V>, value: V, tell: Tell): Uint8Array {
-  const telling = traitsOf(codec)?.telling as ((value: V, tell: Tell) => Uint8Array) | undefined
-  return telling === undefined ? codec.encode(value) : telling(value, tell)
+export function encodeWith<V> (codec: Codec<V>, value: V, report: Report): Uint8Array {
+  const reporting = traitsOf(codec)?.reporting as ((value: V, report: Report) => Uint8Array) | undefined
+  return reporting === undefined ? codec.encode(value) : reporting(value, report)
 }
 
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */
@@ -75,39 +79,18 @@ export function isFresh<V> (codec: Codec<V>, encoded: Uint8Array): boolean {
 }
 
 /**
- * A buffer that short values share when they are handed out, as Node's own short Buffers do. A buffer for each costs
- * five times as much, mostly in garbage collection. Its bytes are never overwritten.
+ * Short values are handed out as parts of buffers of this size, as Node's own short Buffers are. A buffer for each
+ * costs five times as much, mostly in garbage collection.
  */
-export class SharedBytes extends ArrayBuffer {
-  /** The largest size of a new buffer. An adopted one may be twice as large. */
-  static readonly SIZE = 8 * 1024
-
-  constructor (size = SharedBytes.SIZE) {
-    super(size)
-    // transferring one value to another thread would empty all the others
-    markAsUntransferable(this)
-  }
-
-  /**
-   * Lets values share the buffer of `bytes`, if that is small and holds little else. Nobody may write to it afterwards.
-   * @returns whether they may
-   */
-  static adopt ({ buffer, length }: Uint8Array): boolean {
-    if (buffer.byteLength > 2 * SharedBytes.SIZE || length < buffer.byteLength * WHOLE_FROM) return false
-    markAsUntransferable(Object.setPrototypeOf(buffer, SharedBytes.prototype) as SharedBytes)
-    return true
-  }
-}
-
-/** Longer values have memory of their own. */
-const MAX_SHARING_BYTES = SharedBytes.SIZE / 8
-
-/** A value that fills at least this fraction of its buffer is not copied out of it. */
+const POOL_BYTES = 8 * 1024
+const MAX_POOLED_BYTES = POOL_BYTES / 8
+/** A long value that fills at least this fraction of its buffer is not copied out of it. */
 const WHOLE_FROM = 0.9
 
 /** Bytes as they are. The value is copied in and shared out: readers must not write to it. */
 export function bytes (): Codec<Uint8Array> {
-  const pool = new Pool()
+  let pool = new ArrayBuffer(0)
+  let used = POOL_BYTES
   return builtIn('bytes', {
     encode (value) {
       if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${show(value)}`)
@@ -118,29 +101,20 @@ export function bytes (): Codec<Uint8Array> {
       const { buffer, length } = encoded
       // a view would keep its whole buffer alive. Bytes that (nearly) fill theirs are a cached value, or arrived alone
       // behind a frame's head
-      return (length <= MAX_SHARING_BYTES && buffer instanceof SharedBytes) || length >= buffer.byteLength * WHOLE_FROM
-        ? encoded
-        : pool.copy(encoded)
+      if (length >= buffer.byteLength * (length > MAX_PACKED_BYTES ? WHOLE_FROM : 1)) return encoded
+      if (length > MAX_POOLED_BYTES) return new Uint8Array(encoded)
+      if (used + length >= POOL_BYTES) {
+        // transferring one value to another thread would empty all the others
+        markAsUntransferable(pool = new ArrayBuffer(POOL_BYTES))
+        used = 0
+      }
+      const copy = new Uint8Array(pool, used, length)
+      copy.set(encoded)
+      // callers make a Float64Array of a value, which must begin at a multiple of 8
+      used += length + 7 & ~7
+      return copy
     }
   })
-}
-
-class Pool {
-  #buffer = new SharedBytes(0)
-  #used = 0
-
-  copy (bytes: Uint8Array): Uint8Array {
-    const { byteLength } = bytes
-    if (byteLength > MAX_SHARING_BYTES) return new Uint8Array(bytes)
-    if (this.#used + byteLength > this.#buffer.byteLength) {
-      this.#buffer = new SharedBytes()
-      this.#used = 0
-    }
-    const copy = new Uint8Array(this.#buffer, this.#used, byteLength)
-    copy.set(bytes)
-    this.#used += byteLength
-    return copy
-  }
 }
 
 /** JSON as UTF-8. Values that JSON cannot express at all (undefined, functions, BigInt, cycles) are refused. */

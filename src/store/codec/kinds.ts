@@ -1,7 +1,7 @@
 // The kinds of values that MessagePack has no form for. Each travels as an array that begins with the byte 0xc1, which
 // MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value
-// instead of misreading it. docs/protocol.md lists them. Whatever structuredClone keeps is kept. An instance of a class
-// becomes the result of its toJSON, or else its data.
+// instead of misreading it. docs/internals/protocol.md lists them. Whatever structuredClone keeps is kept. An instance
+// of a class becomes the result of its toJSON, or else its data.
 
 // eslint-disable-next-line @typescript-eslint/triple-slash-reference -- ambient declarations cannot be imported
 /// <reference path="./msgpackr.d.ts" />
@@ -11,9 +11,14 @@ import { types } from 'node:util'
 import { isPlainList } from './plain-list.js'
 
 /** Receives a note on how an instance of a class was converted. */
-export type Tell = (what: string) => void
+export type Report = (what: string) => void
 
-const MAX_DEPTH = 500
+export const MAX_DEPTH = 500
+/** The views that msgpackr has a form for. */
+export const VIEWS: ReadonlyArray<new (buffer: ArrayBuffer) => ArrayBufferView> = [
+  DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array,
+  Float64Array, BigInt64Array, BigUint64Array
+]
 const ERRORS: Readonly<Record<string, ErrorConstructor>> = {
   EvalError,
   RangeError,
@@ -24,7 +29,7 @@ const ERRORS: Readonly<Record<string, ErrorConstructor>> = {
 }
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
 const LEFT_OUT = Symbol('left out')
-const WAY_OUT = 'return plain data from the loader, or give the group a codec'
+const ADVICE = 'return plain data from the loader, or give the group a codec'
 
 /**
  * msgpackr writes -0 as 0. Members that know no kinds would refuse a kind for it, and -0 is common (Math.round(-0.2)),
@@ -46,8 +51,8 @@ addExtension({
  * Converts a value into a form that MessagePack can write.
  * @throws TypeError that names a part that holds no data, and where it is
  */
-export function toPlain (value: unknown, tell: Tell): unknown {
-  return new Writer(tell).write(value)
+export function toPlain (value: unknown, report: Report): unknown {
+  return new Writer(report).write(value)
 }
 
 /** Undoes {@link toPlain}, in place where it can. @throws TypeError for input that no honest member sends */
@@ -68,13 +73,13 @@ const TANGLED = 8
 const MANY = 500_000
 
 class Writer {
-  readonly #tell: Tell
+  readonly #report: Report
   #written = 0
-  readonly #lately = new Set<object>()
+  readonly #recent = new Set<object>()
   /**
    * The original ancestors of the value that is being written. A circular reference is written as an index into this.
    */
-  readonly #around: object[] = []
+  readonly #ancestors: object[] = []
   readonly #path: string[] = []
   /**
    * How many ancestors are instances of a class. Inside one, functions and symbols are skipped; elsewhere they are
@@ -82,8 +87,8 @@ class Writer {
    */
   #instances = 0
 
-  constructor (tell: Tell) {
-    this.#tell = tell
+  constructor (report: Report) {
+    this.#report = report
   }
 
   write (value: unknown): unknown {
@@ -102,20 +107,20 @@ class Writer {
   }
 
   #object (value: object): unknown {
-    const place = this.#around.indexOf(value)
-    if (place !== -1) return [C1, 'around', place]
-    if (this.#around.length > MAX_DEPTH) throw this.#refusal(`is nested deeper than ${MAX_DEPTH} levels`)
+    const ancestor = this.#ancestors.indexOf(value)
+    if (ancestor !== -1) return [C1, 'around', ancestor]
+    if (this.#ancestors.length > MAX_DEPTH) throw this.#refusal(`is nested deeper than ${MAX_DEPTH} levels`)
     this.#count(value)
     const whole = this.#whole(value)
     if (whole !== undefined) return whole
     if (!types.isMap(value) && !types.isSet(value) && !isError(value)) {
       const { toJSON } = value as { toJSON?: unknown }
-      if (typeof toJSON === 'function') return this.#said(value, toJSON as (key: string) => unknown)
+      if (typeof toJSON === 'function') return this.#viaToJSON(value, toJSON as (key: string) => unknown)
       if (!Array.isArray(value) && !isPlainObject(value)) return this.#instance(value)
     }
-    this.#around.push(value)
+    this.#ancestors.push(value)
     const written = this.#parts(value)
-    this.#around.pop()
+    this.#ancestors.pop()
     return written
   }
 
@@ -124,14 +129,14 @@ class Writer {
    * other have more paths than can ever be written.
    */
   #count (value: object): void {
-    if (this.#around.length < TANGLED) return
+    if (this.#ancestors.length < TANGLED) return
     const turn = ++this.#written % (2 * MANY)
-    if (turn >= MANY) this.#lately.add(value)
+    if (turn >= MANY) this.#recent.add(value)
     if (turn !== 0) return
-    if (this.#lately.size < MANY / 10) {
+    if (this.#recent.size < MANY / 10) {
       throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
     }
-    this.#lately.clear()
+    this.#recent.clear()
   }
 
   /** Writes an object that has no parts to visit, such as a Date; undefined = it is not such an object. */
@@ -157,7 +162,7 @@ class Writer {
     const bytes = new Uint8Array(buffer, byteOffset, byteLength)
     // the name that classes and other realms cannot change
     const kind = (value as Partial<Uint8Array>)[Symbol.toStringTag] ?? 'DataView'
-    const Kind = VIEWS[kind]
+    const Kind = VIEWS.find(({ name }) => name === kind)
     return this.#as(kind, value, Kind === undefined ? [C1, 'view', kind, bytes] : new Kind(bytes.slice().buffer))
   }
 
@@ -221,11 +226,11 @@ class Writer {
     ]
     const own = Object.keys(error).filter(key => !['name', 'message', 'stack', 'cause', 'errors'].includes(key))
     for (const key of ['cause', 'errors'].filter(key => Object.hasOwn(error, key)).concat(own)) {
-      const [depth, steps, instances] = [this.#around.length, this.#path.length, this.#instances]
+      const [depth, steps, instances] = [this.#ancestors.length, this.#path.length, this.#instances]
       try {
         written.push(...this.#entries(error, [key]))
       } catch {
-        this.#around.length = depth
+        this.#ancestors.length = depth
         this.#path.length = steps
         this.#instances = instances
       }
@@ -233,25 +238,25 @@ class Writer {
     return written
   }
 
-  #said (value: object, toJSON: (key: string) => unknown): unknown {
+  #viaToJSON (value: object, toJSON: (key: string) => unknown): unknown {
     if (!isPlainObject(value)) {
-      this.#tell(`${this.#where()} is an instance of ${classOf(value)}: callers get what its toJSON() says`)
+      this.#report(`${this.#where()} is an instance of ${classOf(value)}: callers get the result of its toJSON()`)
     }
-    const said = toJSON.call(value, this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
-    if (said === value) throw this.#refusal('has a toJSON() that returns the object itself')
-    return this.write(said)
+    const json = toJSON.call(value, this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
+    if (json === value) throw this.#refusal('has a toJSON() that returns the object itself')
+    return this.write(json)
   }
 
   #instance (value: object): unknown {
     const name = classOf(value)
     const whyNot = noData(value)
     if (whyNot !== undefined) throw this.#refusal(`is an instance of ${name}, ${whyNot}`)
-    this.#tell(`${this.#where()} is an instance of ${name}: callers get its data as a plain object`)
-    this.#around.push(value)
+    this.#report(`${this.#where()} is an instance of ${name}: callers get its data as a plain object`)
+    this.#ancestors.push(value)
     this.#instances++
     const written = this.#named(value, Object.keys(value))
     this.#instances--
-    this.#around.pop()
+    this.#ancestors.pop()
     return written
   }
 
@@ -259,7 +264,7 @@ class Writer {
   #as<T> (kind: string, value: object, written: T): T {
     const name = classOf(value)
     if (name !== kind && name !== 'Object') {
-      this.#tell(
+      this.#report(
         `${this.#where()} is an instance of ${name}: callers get ${/^[AEIOU]/.test(kind) ? 'an' : 'a'} ${kind}`
       )
     }
@@ -274,21 +279,6 @@ class Writer {
   #refusal (what: string): TypeError {
     return new TypeError(`${this.#where()} ${what}`)
   }
-}
-
-const VIEWS: Readonly<Record<string, new (buffer: ArrayBuffer) => ArrayBufferView>> = {
-  DataView,
-  Int8Array,
-  Uint8Array,
-  Uint8ClampedArray,
-  Int16Array,
-  Uint16Array,
-  Int32Array,
-  Uint32Array,
-  Float32Array,
-  Float64Array,
-  BigInt64Array,
-  BigUint64Array
 }
 
 function isError (value: object): value is Error {
@@ -313,16 +303,16 @@ function classOf (value: object): string {
 function noData (value: object): string | undefined {
   const has = (...names: string[]): boolean =>
     names.every(name => typeof (value as Record<string, unknown>)[name] === 'function')
-  if (has('then')) return 'which is a value to come: await it'
+  if (has('then')) return 'which is a promise: await it'
   if (has('arrayBuffer')) {
-    return 'which is read only once or piece by piece: return what `await value.json()`, `text()` or `arrayBuffer()` brings'
+    return 'which can be read only once: return the result of `await value.json()`, `text()` or `arrayBuffer()`'
   }
   if (has('on', 'emit') || has('addEventListener') || has('getReader') || has('getWriter')) {
-    return `which is something at work, and no data: ${WAY_OUT}`
+    return `which is an active object, not data: ${ADVICE}`
   }
-  if (has('next')) return 'which is read only once: return `[...value]`'
+  if (has('next')) return 'which can be read only once: return `[...value]`'
   if (types.isWeakMap(value) || types.isWeakSet(value) || value instanceof WeakRef || types.isExternal(value)) {
-    return `which holds no data that could be read: ${WAY_OUT}`
+    return `which holds no data that could be read: ${ADVICE}`
   }
   if (Object.keys(value).length > 0) return undefined
   for (
@@ -333,14 +323,14 @@ function noData (value: object): string | undefined {
     const isHidden =
       Symbol.iterator in prototype ||
       Object.values(Object.getOwnPropertyDescriptors(prototype)).some(property => property.get !== undefined)
-    if (isHidden) return `whose data only its methods give: ${WAY_OUT}, or give the class a toJSON()`
+    if (isHidden) return `whose data is available only through its methods: ${ADVICE}, or give the class a toJSON()`
   }
   return undefined
 }
 
 class Reader {
   /** The decoded ancestors of the value that is being read, for circular references. */
-  readonly #around: object[] = []
+  readonly #ancestors: object[] = []
 
   read (value: unknown): unknown {
     if (typeof value === 'function') throw foreign()
@@ -373,9 +363,9 @@ class Reader {
   }
 
   #within<T extends object> (value: T, fill: (value: T) => void): T {
-    this.#around.push(value)
+    this.#ancestors.push(value)
     fill(value)
-    this.#around.pop()
+    this.#ancestors.pop()
     return value
   }
 
@@ -410,7 +400,7 @@ class Reader {
           this.#define(error, parts.slice(3), ['cause', 'errors'])
         })
       case 'around': {
-        const around = typeof first === 'number' ? this.#around[first] : undefined
+        const around = typeof first === 'number' ? this.#ancestors[first] : undefined
         if (around !== undefined) return around
       }
     }

@@ -3,15 +3,13 @@
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn, onlyReading } from './built-in.js'
-import { fromPlain, isPlainText, toPlain } from './kinds.js'
+import { MAX_DEPTH, VIEWS, fromPlain, isPlainText, toPlain } from './kinds.js'
 import { isPlainList } from './plain-list.js'
 import type { Codec } from '../../api/types/group.js'
-import type { Tell } from './kinds.js'
+import type { Report } from './kinds.js'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024
-/** Depth limit of the quick check. Deeper values go to kinds.ts, which reports the error. */
-const MAX_DEPTH = 500
 
 /**
  * MessagePack. What `structuredClone` keeps comes back as it went in: plain data, BigInts, Dates, Maps, Sets, Errors,
@@ -28,10 +26,10 @@ export function messagePack<V> (): Codec<V> {
   const unpackr = new Unpackr(options)
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, tell: Tell = () => {}): Uint8Array => {
+  const encode = (value: V, report: Report = () => {}): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    const plain = isPlain(value, 0) ? value : toPlain(value, tell)
+    const plain = isPlain(value, 0) ? value : toPlain(value, report)
     packr ??= new Packr(options)
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
@@ -60,18 +58,20 @@ export function messagePack<V> (): Codec<V> {
  * Short values are copied here for decoding. For any other Buffer msgpackr makes a DataView, and V8 moves the shortest
  * off its heap. Both cost more than decoding a row.
  */
-const desk = Buffer.alloc(1_024)
+const scratch = Buffer.alloc(1_024)
 
 /** Passes msgpackr a Buffer, so that Buffers in the value come back as Buffers. */
 function unpack (unpackr: Unpackr, bytes: Uint8Array): unknown {
   const { length } = bytes
-  if (length === 0 || length > desk.length) return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
-  desk.set(bytes)
+  if (length === 0 || length > scratch.length) {
+    return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, length))
+  }
+  scratch.set(bytes)
   try {
-    return unpackr.unpack(desk, length)
+    return unpackr.unpack(scratch, length)
   } finally {
     // a broken value may point beyond its end, and must not find another one there
-    Uint8Array.prototype.fill.call(desk, 0, 0, length)
+    Uint8Array.prototype.fill.call(scratch, 0, 0, length)
   }
 }
 
@@ -80,10 +80,7 @@ function isDigit (value: unknown): value is number {
 }
 
 /** Prototypes of this realm whose instances msgpackr returns unchanged. */
-const WHOLE = new Set<unknown>([
-  Date, RegExp, ArrayBuffer, DataView, Buffer, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array, Float64Array,
-  BigInt64Array, BigUint64Array
-].map(({ prototype }) => prototype as unknown))
+const WHOLE = new Set([Date, RegExp, ArrayBuffer, Buffer, ...VIEWS].map(({ prototype }) => prototype as unknown))
 
 /**
  * Whether msgpackr can write the whole value as it is. That is nearly always so, which is why this check tracks no path
@@ -103,6 +100,7 @@ function isPlain (value: unknown, depth: number): boolean {
 }
 
 function isPlainObject (value: object, depth: number): boolean {
+  // kinds.ts reports the error
   if (depth > MAX_DEPTH) return false
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) {

@@ -129,12 +129,12 @@ describe('messagePack()', () => {
     ['a symbol', { a: Symbol('s') }, /^the value\.a is a symbol/],
     ['a function in a Map', new Map([['a', new Set([() => 1])]]), /^the value\[1\]\[0\] is a function/],
     ['a promise', { posts: Promise.resolve(1) }, /^the value\.posts is an instance of Promise, .* await it/],
-    ['something at work', { db: new EventEmitter() }, /^the value\.db is an instance of EventEmitter, .*plain data/],
-    ['something at work in an instance', Object.assign(new User(), { db: new EventEmitter() }), /^the value\.db is an instance of EventEmitter/],
+    ['an active object', { db: new EventEmitter() }, /^the value\.db is an instance of EventEmitter, .*plain data/],
+    ['an active object in an instance', Object.assign(new User(), { db: new EventEmitter() }), /^the value\.db is an instance of EventEmitter/],
     ['a response', new Response('x'), /^the value is an instance of Response, .*await value\.json\(\)/],
     ['what can be read once', [[1].values()], /\[\.\.\.value\]/],
     ['a WeakMap', new WeakMap(), /instance of WeakMap/],
-    ['what only methods give', new Headers({ a: 'b' }), /instance of Headers, whose data only its methods give/],
+    ['what only methods give', new Headers({ a: 'b' }), /instance of Headers, whose data is available only through its methods/],
     ['deep nesting', deep, /nested deeper than 500 levels/]
   ]
   for (const [what, value, message] of refused) {
