@@ -222,12 +222,12 @@ class Run {
     if (victim === undefined || this.#network.processes.size < 3) return
     const had = this.#plan.keys.filter(key => {
       // there is none where all others still wait for a place
-      const [owner, second] = victim.core.view.ringOf('crashes').placement(key, 2)
+      const [owner, second] = victim.core.view.ringOf(victim.cacheGroup.name).placement(key, 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
       return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
     })
     const before = this.#origin.loads.length
-    this.#trace.add(victim.name)
+    this.#trace.add(victim.name, 'crashes')
     victim.crash()
     this.#origin.lost(victim)
     const again = await this.#readAgain(had, before)
