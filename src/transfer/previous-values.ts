@@ -51,12 +51,10 @@ export class PreviousValues {
 
   /** Asks the members that have not said what they hold. @returns whether all have said so */
   probeAll (now: number): boolean {
-    const { view, network, clock } = this.#context
+    const { view, clock } = this.#context
     const { sources } = this.#group
-    for (const [id, { expiresAt }] of sources) {
-      if (now > expiresAt || !view.has(id) || network.peer(id).isLegacy) sources.delete(id)
-    }
-    const uncertain = [...sources].filter(([, { isCertain }]) => !isCertain)
+    for (const [id, { expiresAt }] of sources) if (now > expiresAt || !view.has(id)) sources.delete(id)
+    const uncertain = [...sources].filter(([id, { isCertain }]) => !isCertain && this.#mayAsk(id))
     if (uncertain.length > 0 && now >= sources.probeAt) {
       sources.probeAt = now + ++sources.probes * PROBE_BACKOFF
       const answers = Promise.all(uncertain.map(([id]) => this.#probe(id)))
@@ -164,8 +162,16 @@ export class PreviousValues {
       ]
     }
     return [...new Set(ids)]
-      .filter((id): id is string => id !== undefined && id !== view.self && !network.peer(id).isLegacy)
+      .filter((id): id is string => id !== undefined && this.#mayAsk(id))
       .slice(0, MAX_ASKED)
+  }
+
+  /** Whether another member's values could pass the check. */
+  #mayAsk (id: string): boolean {
+    const peer = this.#context.network.peer(id)
+    // with manual membership, only a stream shows the version
+    return this.#receiver.checks.get(id)?.isPossible(this.#group.movedAt(id)) === true &&
+      !(peer.isAsked && peer.isLegacy)
   }
 
   #ownerOf (key: string): string | undefined {
@@ -202,6 +208,7 @@ export class PreviousValues {
       // the next keys need not be asked for there if the member has sent everything by now
       if (attempt === 0 && this.#group.sources.has(id)) void this.#probe(id)
       const answers = await this.#get(id, keys, mode, waits)
+      if (!this.#mayAsk(id)) return
       const isCurrent = check.of(request, name, movedAt)
       keys = keys.filter((key, i) => {
         const value = answers[i]
@@ -239,13 +246,13 @@ export class PreviousValues {
 
   /** Fetches local copies from their owners, for a replacement that will soon be asked for them. Never rejects. */
   async warmUp (keys: readonly string[]): Promise<void> {
-    const { clock, network, coherence: { log, fence } } = this.#context
+    const { clock, coherence: { log, fence } } = this.#context
     const { name, memory, encoder, history } = this.#group
     const byOwner = new Map<string, Set<string>>()
     for (const key of keys) if (memory.roleOf(key) === undefined) addTo(byOwner, this.#ownerOf(key) ?? '', key)
     await Promise.all(Array.from(byOwner, async ([id, [...wanted]]) => {
       const check = this.#receiver.checks.get(id)
-      if (check === undefined || network.peer(id).isLegacy) return
+      if (check === undefined || !this.#mayAsk(id)) return
       // as for any local copy, the owner notifies this member of the removals that it hears of later
       const request = { tickets: [], position: log.position }
       const [ring, lapses] = [history.current, fence.lapses]

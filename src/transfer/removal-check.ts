@@ -67,13 +67,21 @@ export class RemovalCheck {
    * @returns undefined = all values are current
    */
   of (request: Request, group: string, movedAt: number, heard: readonly Ticket[] = []): IsCurrent | undefined {
-    const since = Math.max(movedAt, this.#joinedAt) - MISSED_MARGIN
+    const since = this.#since(movedAt)
     const doubts = new Set([...request.tickets, ...this.#ticketsSince(request.position)])
     for (const ticket of heard) doubts.delete(ticket)
-    // 1. this member hears of a removal; 2. it drops everything, and its log with it; 3. the value arrives
-    if (doubts.size === 0 && this.#log.isCompleteSince(since)) return undefined
+    if (doubts.size === 0 && this.isPossible(movedAt)) return undefined
     const confirmed = { has: (ticket: Ticket) => !doubts.has(ticket) }
     return ({ key, tags }) => this.#log.isCurrent(group, key, tags, since, confirmed)
+  }
+
+  /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */
+  isPossible (movedAt: number): boolean {
+    return this.#log.isCompleteSince(this.#since(movedAt))
+  }
+
+  #since (movedAt: number): number {
+    return Math.max(movedAt, this.#joinedAt) - MISSED_MARGIN
   }
 
   #ticketsSince (position: number): Ticket[] {

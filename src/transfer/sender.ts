@@ -1,6 +1,7 @@
 // Sends a snapshot to another member, batch by batch. Every transfer goes through here: hand-over.ts and replication.ts
 // only select the values. receiver.ts is the other end.
 
+import { UnsupportedProtocolError } from '@libp2p/interface'
 import { pause } from '../util/clock.js'
 import { GroupNotFoundError } from '../api/errors.js'
 import { OFFER } from '../rpc/messages/transfer.js'
@@ -82,16 +83,15 @@ export class Sender {
   /** @returns undefined if the member does not answer */
   async offer (to: string, offer: Offer): Promise<Receipt | undefined> {
     const { network, log } = this.#context
-    const peer = network.peer(to)
     try {
-      const receipt = await peer.call(OFFER, offer)
+      const receipt = await network.peer(to).call(OFFER, offer)
       const known = this.epochs.get(to) ?? receipt.epoch
       if (receipt.epoch !== 0) this.epochs.set(to, receipt.epoch)
       if (receipt.epoch !== 0 && receipt.epoch !== known) this.#onReplicasLost(to)
       return receipt
     } catch (err) {
       log('%s did not take values of group %s - %e', to, offer.group, err)
-      if (peer.isLegacy) return { outcome: 'declined', refused: [], epoch: 0 }
+      if (err instanceof UnsupportedProtocolError) return { outcome: 'declined', refused: [], epoch: 0 }
       return err instanceof GroupNotFoundError ? { outcome: 'deferred', refused: [], epoch: 0 } : undefined
     }
   }

@@ -64,9 +64,8 @@ export class TransferGroup {
   #expectValues (): void {
     const { view: { self }, clock } = this.#context
     const sources = new ValueSources()
-    for (const id of this.history.current.has(self) ? this.history.members : []) {
-      if (id !== self) sources.add(id, this.movedAt(id), clock.now(), false)
-    }
+    // a client-only member asks them too: that is how a store learns the group's name, and restores it from its folder
+    for (const id of this.history.members) if (id !== self) sources.add(id, this.movedAt(id), clock.now(), false)
     this.sources = sources
   }
 

@@ -44,12 +44,14 @@ describe('a value in a folder does not come back', () => {
       await turn.promise
       return mayTakeOver.call(this)
     })
-    const group = (await startNode({ folder })).group<string>('group')
+    const node = await startNode({ folder })
+    const group = node.group<string>('group')
     await group.remove('removed')
     const others = Array.from({ length: 1_000 }, (_, i) => `other ${i}`)
     for (let count = 0; count <= MAX_RECENT_REMOVALS; count += others.length) await group.removeMany(others)
     turn.resolve()
-    expect(await takenUp(group)).to.deep.equal([undefined, 'kept'])
+    await node.ready({ members: 1 })
+    expect(await group.get('removed')).to.equal(undefined)
   })
 
   for (const end of ['stop', 'kill'] as const) {
