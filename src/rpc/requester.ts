@@ -66,10 +66,10 @@ export class Requester implements Watched {
   readonly #reader: FrameReader
   readonly #watchdog: Watchdog
   /** The open requests, by the high bits of their ids. Not a Map, whose deleted entries would burden the collector. */
-  #slots: Array<PendingRequest | undefined> = []
-  #freeSlots: number[] = []
+  readonly #slots: Array<PendingRequest | undefined> = []
+  readonly #freeSlots: number[] = []
   /** The requests that the present chunk has answers for. */
-  #answered: PendingRequest[] = []
+  readonly #answered: PendingRequest[] = []
   /** The most requests that were open when data arrived, since the watchdog's last check. */
   #usual = 0
   #lastPing: PendingRequest | undefined
@@ -190,7 +190,6 @@ export class Requester implements Watched {
   readonly onData = (data: BytesOrList): void => {
     const now = this.#watchdog.quietSince = this.#settings.clock.now()
     this.#usual = Math.max(this.#usual, this.#slots.length - this.#freeSlots.length)
-    const answered: PendingRequest[] = this.#answered = []
     const reader = this.#reader
     try {
       if (this.pending > 0 && this.contact.isLost(now)) throw lostTouch(this.pending)
@@ -204,7 +203,7 @@ export class Requester implements Watched {
     } catch (err) {
       this.close(err as Error)
     }
-    for (const request of answered) request.flush()
+    for (const request of this.#answered.splice(0)) request.flush()
   }
 
   #onAnswer (id: number, answer: Buffer | Failure): void {
