@@ -54,11 +54,6 @@ export function notStarted (): Error {
   return new NotStartedError('the node is not started, or was stopped')
 }
 
-/** The labels of a Node.js warning. Node.js prints `detail` below the message: the manual is in the package. */
-export function warningOf (code: string): { type: string, code: string, detail: string } {
-  return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
-}
-
 /** Fields of an error from which web frameworks build the HTTP response. */
 export interface HttpFields {
   readonly status?: number

@@ -277,7 +277,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#cluster.core.transfers.handOver.isPending
   }
 
-  /** Whether this node is started. Its addresses do not tell: it may have none. */
+  /** Whether this node is started. Its addresses do not show that: it may have none. */
   get isRunning (): boolean {
     return !this.#lifecycle.isStopped
   }

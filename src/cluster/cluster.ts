@@ -142,7 +142,7 @@ export class Cluster {
       takePosition:
         isManual || name !== undefined || weight === 0 || isStore
           ? undefined
-          : place => this.#gossip?.take(place) ?? Promise.resolve(),
+          : position => this.#gossip?.take(position) ?? Promise.resolve(),
       membership: () => this.#membership,
       network: {
         protocols: requestProtocols(prefix),

@@ -1,6 +1,7 @@
 // Warns once for each group whose settings differ between members.
 
-import { show, warningOf } from '../api/errors.js'
+import { show } from '../api/errors.js'
+import { warn } from '../util/warnings.js'
 import { announcedFormat } from './group-terms.js'
 import type { GroupTerms } from '../read/peers.js'
 import type { View } from './view.js'
@@ -17,11 +18,11 @@ export class TermsWatch {
         const found = there === undefined ? [] : differences(terms, there)
         if (found.length === 0) continue
         this.#warned.add(group)
-        process.emitWarning(
-          `group ${show(group)} has other settings at member ${JSON.stringify(view.get(id)?.displayName)}, so ` +
-          `results depend on which process owns a key: ${found.join('; ')}. ` +
-          'Give the group the same settings everywhere',
-          warningOf('GROUPCACHE_SETTINGS_DIFFER')
+        warn(
+          'GROUPCACHE_SETTINGS_DIFFER',
+          `group ${show(group)} has other settings at member ${JSON.stringify(view.get(id)?.displayName)}` +
+          `, so results depend on which process owns a key: ${found.join('; ')}. ` +
+          'Give the group the same settings everywhere'
         )
       }
     }

@@ -1,7 +1,7 @@
 // Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
 import { NotStartedError } from '@libp2p/interface'
-import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../api/errors.js'
+import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../api/errors.js'
 import { FIGURES } from '../rpc/messages/cluster.js'
 import { SET, STORE, removing } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'
@@ -96,7 +96,7 @@ export class Remover {
     removal: Removal, signal: AbortSignal | undefined, work: (isAbandoned: IsAbandoned) => Promise<void>
   ): Promise<void> {
     const { view, clock } = this.#ports
-    if (!view.isOpen) return Promise.reject(new NotStartedError('the node is not started, or was stopped'))
+    if (!view.isOpen) return Promise.reject(notStarted())
     const wasInReach = this.#reachesOwner()
     return new Promise((resolve, reject) => {
       const fail = (err: Error): void => {

@@ -5,7 +5,8 @@
 import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../transport/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
-import { show, warningOf } from '../api/errors.js'
+import { show } from '../api/errors.js'
+import { warningOf } from '../util/warnings.js'
 import type { Replaced } from './member-events.js'
 import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../util/clock.js'
@@ -157,8 +158,9 @@ export class OperatorLog {
     }
     this.#small.set(name, now)
     if (seen !== undefined) return
-    const text = `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} values a ` +
-      `second are evicted and loaded again. Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`
+    const text = `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} ` +
+      'values a second are evicted and loaded again. ' +
+      `Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`
     this.#log('warn', 'GROUPCACHE_MEMORY_SMALL', text, { group: name })
   }
 

@@ -1,10 +1,10 @@
 // The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a
 // failure.
 
-import { NotStartedError, TimeoutError } from '@libp2p/interface'
+import { TimeoutError } from '@libp2p/interface'
 import { within } from '../util/clock.js'
 import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../util/constants.js'
-import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf } from '../api/errors.js'
+import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
 import { LeakyCount } from '../util/limits.js'
 import { isRefusal } from '../transport/error-texts.js'
 import { Requester } from './requester.js'
@@ -94,7 +94,7 @@ export class Link {
 
   /** Opens the stream where there is none. @throws PeerUnreachableError, OverloadedError when too many wait for it */
   async requester (): Promise<Requester> {
-    if (!this.#settings.isStarted) throw new NotStartedError('the node is not started, or was stopped')
+    if (!this.#settings.isStarted) throw notStarted()
     if (this.open !== undefined) return this.open
     const state = this.#state
     if (state?.name === 'failed') throw state.error

@@ -56,7 +56,7 @@ export interface ResponderInit {
 /** Milliseconds that work goes on for a peer whose stream was lost. */
 const ORPHANED_FOR = 2_000
 /** The most keys that a handler gets at a time. A turn may end between two such slices of a GET. */
-export const MAX_SLICE = DEFAULT_MAX_BATCH
+const MAX_SLICE = DEFAULT_MAX_BATCH
 
 export class Responder implements ReplyStream, OutboxOwner {
   readonly peer: string

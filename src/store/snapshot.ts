@@ -6,7 +6,7 @@ import { recordBytes, writeRecords } from './records.js'
 import type { EntryTable, Role } from './entry-table.js'
 
 /** Limit on the records of a batch, so that a receiver's list of refusals stays short. */
-export const MAX_RECORDS = 2_048
+const MAX_RECORDS = 2_048
 
 export interface PackedBatch {
   /** The records; see records.ts. */

@@ -1,9 +1,7 @@
 // This folder patches private parts of dependencies. If such a part has changed, its patch is skipped, and the
 // dependency works as it would without this folder. The operator gets one warning for each skipped patch.
 
-import { warningOf } from '../api/errors.js'
-
-const warned = new Set<string>()
+import { warnOnce } from '../util/warnings.js'
 
 /**
  * Warns that a patch is skipped. Call it when an object comes from the expected dependency, but its internals have
@@ -13,12 +11,11 @@ const warned = new Set<string>()
  * @param effect - what the skipped patch means for the operator
  */
 export function warnUnpatched (dependency: string, effect: string): void {
-  if (warned.has(effect)) return
-  warned.add(effect)
-  process.emitWarning(
+  warnOnce(
+    'GROUPCACHE_DEPENDENCY_CHANGED',
     `${dependency} has changed inside: ${effect}. ` +
       'Install the versions that groupcache was tested with, or a newer groupcache',
-    warningOf('GROUPCACHE_DEPENDENCY_CHANGED')
+    effect
   )
 }
 

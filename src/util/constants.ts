@@ -34,13 +34,13 @@ export const MAX_FALLBACKS = 10_000
  */
 export const MAX_ASKED = 4
 /**
- * How long a member keeps a value that it loaded because the owner could not be asked. The ring has forgotten a dead
- * owner by then.
+ * How long a member keeps a value that it loaded because the owner could not be asked. A dead owner is off the ring
+ * by then.
  */
 export const FALLBACK_TTL = 5_000
-/** A loader that has not settled by then has failed: without a bound it would block its key for ever. */
+/** A loader that has not settled by then has failed: without a bound it would block its key forever. */
 export const DEFAULT_LOAD_TIMEOUT = 30_000
-/** How long a goodbye may hold up a stop. */
+/** How long the announcement that a member leaves may delay its stop. */
 export const LEAVE_TIMEOUT = 1_000
 /**
  * Values up to this length lie in memory that is reused, so a frame copies them. Longer ones have their own buffers,
@@ -49,7 +49,7 @@ export const LEAVE_TIMEOUT = 1_000
 export const MAX_PACKED_BYTES = 16 * 1024
 /** The largest encoded value. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
-/** Keys that a loader for many is given at a time: databases take some thousand parameters in a query. */
+/** Keys that `loadMany` is given at a time: databases take a few thousand parameters in a query. */
 export const DEFAULT_MAX_BATCH = 1_000
 /** Loads of one group that run at a time, and how many more may wait for their turn. */
 export const DEFAULT_MAX_CONCURRENT_LOADS = 1_000
@@ -90,16 +90,16 @@ export const MAX_TAG_BYTES = 255
 
 /**
  * How long a copy may be served after the last contact with its owner, and so how long a removal waits
- * for a member that is silent. Shorter makes removals beside a frozen member quicker, and copies die of
- * shorter silences. The same for all members: part of the protocol.
+ * for a member that is silent. A shorter lease speeds up removals while a member is frozen, but copies then
+ * expire after shorter silences. The same for all members: part of the protocol.
  */
 export const LEASE = 5_000
 /**
- * A member whose event loop stood still for longer asks the others what it missed before it answers
- * from memory. Less than it takes the others to give a frozen member up and put a new owner in its place.
+ * A member whose event loop stalled for longer asks the others what it missed before it answers
+ * from memory. Less than it takes the others to declare a frozen member dead and reassign its keys.
  */
 export const MAX_STANDSTILL = 2_000
-/** A removal or a catch-up is given up after this time. */
+/** A removal or a catch-up fails after this time. */
 export const INVALIDATION_TIMEOUT = 30_000
 /**
  * A member that reports missed removals looks this much further back than it was asked to; see
@@ -112,7 +112,7 @@ export const BRIEF_FALLBACK = 2_250
 export const MAX_SMALL_BYTES = 1_000
 /** A member that is asked what was missed has to answer within this time. */
 export const CATCH_UP_TIMEOUT = 3_000
-/** Within this time, a member that was frozen has rejoined the members that had given it up. */
+/** Within this time, a member that was frozen has rejoined the members that had declared it dead. */
 export const REJOIN_TIME = 30_000
 /** Keys and tags in the log of removals. A member that missed more drops what it holds. */
 export const MAX_LOGGED_REMOVALS = 16_384
@@ -122,7 +122,7 @@ export const MAX_LOGGED_REMOVALS = 16_384
  */
 export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
 /**
- * The log forgets older removals, so that it does not fill up in the course of hours. A member that was away for longer
+ * The log drops older removals, so that it does not fill up in the course of hours. A member that was away for longer
  * drops what it holds.
  */
 export const REMOVALS_KEPT_FOR = 10 * 60_000
@@ -135,8 +135,6 @@ export const MAX_RECENT_REMOVALS = 131_072
 export const MAX_TICKETS = 262_144
 /** Keys in one frame: of a GET, or of a removal. */
 export const MAX_BATCH_KEYS = 4_096
-/** UTF-16 code units of the keys in one request for several keys: such a request is not sent in parts. */
-export const MAX_ASKED_UNITS = 20_000
 /**
  * UTF-16 code units of the keys in one removal, and the bytes of its frame: three per code unit, plus a little. A
  * member processes a frame without a pause.
@@ -194,8 +192,8 @@ export const STREAM_BYTES = 2 * 1024 * 1024
 /** Bytes that a peer may send on a stream before its protocol is chosen. */
 export const MAX_NEGOTIATION_BYTES = 64 * 1024
 /**
- * Messages by which two ends agree on a protocol. Members need five at the most: gossipsub has four protocols, and
- * there may be as many secrets. Messages of the identify protocol count, too; it sends ten at the most.
+ * Messages by which two ends agree on a protocol. Members need five at most: gossipsub has four protocols, and
+ * there may be as many secrets. Messages of the identify protocol count, too; it sends ten at most.
  */
 export const MAX_NEGOTIATION_MESSAGES = 32
 /** Bytes of the length prefix of such a message. Honest peers need two. */
@@ -206,11 +204,11 @@ export const MAX_NEGOTIATION_LENGTH = 4
  */
 export const MAX_HANDSHAKE_BYTES = 16 * 1024
 /**
- * Handshakes that are under way at a time. Cluster members come from one or few hosts, all at once after a deploy;
+ * Handshakes that are in progress at a time. Cluster members come from one or few hosts, all at once after a deploy;
  * libp2p's own limit is 10.
  */
 export const MAX_PENDING_CONNECTIONS = 1_000
-/** Handshakes of one host that are under way at a time, of MAX_PENDING_CONNECTIONS in all. */
+/** Handshakes of one host that are in progress at a time, of MAX_PENDING_CONNECTIONS in all. */
 export const MAX_PENDING_PER_HOST = 250
 /**
  * A connection is fleeting if it failed, or ended within FLEETING_TIME. One host may have a burst of so many, and then
@@ -222,36 +220,36 @@ export const FLEETING_PER_SECOND = 4
 export const FLEETING_TIME = 2_000
 /** Hosts whose fleeting connections are counted. */
 export const MAX_FLEETING_HOSTS = 1_000
-/** Streams that a peer may have open on one connection to swap member tables. */
+/** Streams that a peer may have open on one connection to exchange member tables. */
 export const MAX_TABLE_STREAMS = 8
 
 /** A trace context that travels with a request. */
 export const MAX_TRACE_BYTES = 1_024
-/** Error texts on the wire. */
+/** Error messages on the wire. */
 export const MAX_MESSAGE_BYTES = 1_024
 
 export const MAX_PORT = 65_535
 /** Characters of a DNS name, the dot at its end included. */
 export const MAX_HOSTNAME = 254
-/** Addresses of one list that discovery looks at. A bounded part of a larger cluster is enough to learn of the rest. */
+/** Addresses of one list that discovery uses. A bounded part of a larger cluster is enough to learn of the rest. */
 export const MAX_LISTED_ADDRESSES = 1_000
 /**
- * Labels and texts that are read of one packet of multicast DNS. A node with 330 addresses, as many as a datagram has
+ * Labels and strings that are read from one multicast DNS packet. A node with 330 addresses, as many as a datagram has
  * room for, sends 2,000.
  */
 export const MAX_PACKET_PARTS = 2_048
 /** Addresses of lists that a node dials at a time; libp2p dials 50, and gets need some of them. */
 export const MAX_LIST_DIALS = 16
-/** How long a discovery source may hold up the start, and the stop, of its node. */
+/** How long a discovery source may delay the start, and the stop, of its node. */
 export const SOURCE_TIMEOUT = 1_000
-/** A registry that has not answered by then is asked anew. */
+/** A registry that has not answered by then is asked again. */
 export const LIST_TIMEOUT = 30_000
 /**
  * Catches an empty environment variable and the shortest words. What makes a secret strong is that nobody can guess it,
  * not its length.
  */
 export const MIN_SECRET_BYTES = 8
-/** Two are enough for a rotation; each costs a stretching at the start. */
+/** Two are enough for a rotation; each costs a key derivation at the start. */
 export const MAX_SECRETS = 4
 /** Refused connections of one address are logged once in this time. */
 export const REFUSAL_LOG_INTERVAL = 60_000
@@ -274,12 +272,12 @@ export const REPLICA_PATIENCE = 1_000
 /**
  * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a
  * silent member that was heard within this time counts as busy, and members that want its replicas wait for it.
- * Members that died with the machine have been silent for longer when they are given up.
+ * Members that died with the machine have been silent for longer when they are declared dead.
  */
 export const BUSY_FOR = 3_000
 
 /**
- * For this long after a change of the ring, former owners keep values for the new owners, which ask for them before
+ * For this long after a change of the ring, previous owners keep values for the new owners, which ask for them before
  * they load.
  */
 export const TAKE_OVER_WINDOW = 60_000
@@ -293,23 +291,23 @@ export const TAKE_OVER_TIMEOUT = 1_000
  */
 export const TAKE_OVER_PATIENCE = LEASE
 /**
- * Earlier rings that a member remembers in order to find former owners. Each member that stops makes two, and many may
- * stop at once.
+ * Earlier rings that a member remembers in order to find previous owners. Each member that stops makes two, and many
+ * may stop at once.
  */
 export const MAX_PAST_RINGS = 128
 /** How long the ring has to be quiet before values are handed over without being asked for. */
 export const HAND_OVER_DELAY = 100
 /** A process that has just joined counts as ready when it has received the values of its keys, or after this time. */
 export const SETTLE_PATIENCE = 2_000
-/** How long handing over may hold up a stop. */
+/** How long handing over may delay a stop. */
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
 
 /**
  * The groups through which HTTP servers relay requests (integrations/http-server/origin/owner-relay.ts) and lock keys.
- * They cache nothing, and count in no figures. Their names do not depend on a server's options, because the servers of
- * a member may serve different groups; members of version 0.1 use the same names.
+ * They cache nothing, and are left out of all figures. Their names do not depend on a server's options, because the
+ * servers of a member may serve different groups; members of version 0.1 use the same names.
  */
 export const RELAY_GROUP = 'side door: questions'
 export const LOCKS_GROUP = 'side door: turns'

@@ -1,7 +1,6 @@
 // Emits Node.js warnings: problems that an operator must see even without a log. docs/troubleshooting.md lists their
 // codes, and `node --disable-warning=<code>` silences one.
 
-import { warningOf } from '../api/errors.js'
 import { addTo } from './limits.js'
 
 /** @param subject - the member or address that the warning is about, if it may be given for several */
@@ -9,6 +8,11 @@ export type Warn = (code: string, message: string, subject?: string) => void
 
 /** The most subjects per code. Further ones usually have the same cause. */
 const MAX_SUBJECTS = 16
+
+/** The labels of a Node.js warning. Node.js prints `detail` below the message: the manual is in the package. */
+export function warningOf (code: string): { type: string, code: string, detail: string } {
+  return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
+}
 
 export function warn (code: string, message: string): void {
   process.emitWarning(message, warningOf(code))

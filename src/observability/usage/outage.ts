@@ -23,7 +23,7 @@ const CLEAR = 12
 
 export class Outage {
   readonly #gets: () => number
-  /** Loads under way. */
+  /** Loads in flight. */
   running = 0
   readonly #failed = new Set<string>()
   #failures = 0
