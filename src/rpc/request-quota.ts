@@ -19,7 +19,8 @@ export class RequestQuota {
    * @returns why they are refused; undefined = they are admitted, and the caller has to {@link release} them
    */
   admit (count: number, bytes: number): Failure | undefined {
-    if (this.open > 0 && (this.open + count > MAX_SERVED_REQUESTS || this.#bytes + bytes > MAX_SERVED_BYTES)) {
+    // keys that fit only in part are admitted: a batch fails if all its keys are refused
+    if (this.open >= MAX_SERVED_REQUESTS || (this.open > 0 && this.#bytes + bytes > MAX_SERVED_BYTES)) {
       const message = `${this.open} requests with ${this.#bytes} bytes of one peer are being worked on`
       return { status: Status.overloaded, message }
     }

@@ -117,8 +117,9 @@ export class Requester implements Watched {
       const { waiting } = this.#outbox
       const isUrgent = kind.isUrgent === true
       const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
-      if (pending + left > max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
-        throw new OverloadedError(`${pending} requests and ${waiting} bytes wait for one peer`)
+      const open = this.#slots.length - this.#freeSlots.length
+      if (open >= max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
+        throw new OverloadedError(`${open} requests and ${waiting} bytes wait for one peer`)
       }
       request.write(this.#outbox, this.maxTags)
     } catch (err) {

@@ -1,7 +1,7 @@
 // The limits on loads, waiting callers and memory hold, and what exceeds them fails fast.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, MAX_WAITING_GETS } from '../../src/util/constants.js'
+import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, MAX_SERVED_REQUESTS, MAX_WAITING_GETS } from '../../src/util/constants.js'
 import { OverloadedError, bytes } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
@@ -104,6 +104,33 @@ describe('limits:', () => {
       await end()
       const reasons = (await Promise.all(waiting)).flat().map(outcome => outcome.status === 'rejected' && (outcome.reason as Error).name)
       expect([...new Set(reasons)]).to.have.length(1).and.not.include('OverloadedError')
+    }
+  })
+
+  it('[long] lists that are aborted or time out while other members load count as waiting no longer', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const origin = new CountingOrigin({ isSlow: true })
+    // with `clone`, a key that occurs twice waits twice
+    const { a } = await cluster.group({ load: origin.load, clone: true })
+    const [keys, caller] = [numbers(64), new AbortController()]
+    const lists = [caller, { timeout: 10 }].flatMap(options => [rejection(a.getMany([...keys, ...keys], options)), a.getManySettled(keys, options)])
+    await sleep()
+    caller.abort()
+    await Promise.all(lists)
+    // the late values must not count a second time
+    await origin.finish()
+    const waiting = Promise.all(Array.from({ length: MAX_WAITING_GETS / 64 }, () => a.getMany(keys)))
+    expect(await rejection(a.get('one too many'))).to.be.instanceOf(OverloadedError)
+    await Promise.all([waiting, origin.finish()])
+  })
+
+  it(`[long] lists with more than ${MAX_SERVED_REQUESTS} keys of one owner between them are not refused, be the keys missing or in its memory`, async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ loadMany: keys => sleep(10).then(() => keys), hot: false })
+    const keys = cluster.keys(17_000, 'b')
+    for (const length of [1_000, 50]) {
+      const lists = Array.from({ length: keys.length / length }, (_, i) => a.getMany(keys.slice(i * length, (i + 1) * length)))
+      expect((await Promise.all(lists)).flat()).to.deep.equal(keys)
     }
   })
 

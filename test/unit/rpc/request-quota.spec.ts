@@ -6,9 +6,9 @@ describe('the requests of a peer that are worked on', () => {
   it('are limited in number', () => {
     const quota = new RequestQuota()
     expect(quota.admit(MAX_SERVED_REQUESTS - 1, 0)).to.equal(undefined)
-    expect(quota.admit(2, 0)?.message).to.include(`${MAX_SERVED_REQUESTS - 1} requests`)
-    expect(quota.admit(1, 0)).to.equal(undefined)
-    expect(quota.admit(1, 0)).to.not.equal(undefined)
+    expect(quota.admit(2, 0)).to.equal(undefined)
+    quota.release(1, 0)
+    expect(quota.admit(1, 0)?.message).to.include(`${MAX_SERVED_REQUESTS} requests`)
     quota.release(1, 0)
     expect(quota.admit(1, 0)).to.equal(undefined)
   })
