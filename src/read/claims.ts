@@ -98,10 +98,9 @@ export class Claims<V> {
   invalidate (removal: Removal): void {
     // the tags of a value are not known until it is made
     if (removal.kind === 'tag' || this.#granted.size === 0) return
-    const { loads } = this.#group
-    for (const flight of removal.kind === 'all' ? loads.all() : removal.keys.map(key => loads.newest(key))) {
-      if (flight !== undefined && flight.claim !== 0) end(flight)
-    }
+    // a key has several claims if a tag was removed between them
+    const keys = removal.kind === 'all' ? undefined : new Set(removal.keys)
+    for (const { flight } of this.#granted.values()) if (keys?.has(flight.key) !== false) end(flight)
   }
 
   #isAbsent (holder: string): boolean {

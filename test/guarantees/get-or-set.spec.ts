@@ -18,6 +18,21 @@ describe('getOrSet', () => {
     for (const err of failures) expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
   })
 
+  for (const way of ['clear', 'remove'] as const) {
+    it(`stops waiting for a claim at ${way}(), also if the key was claimed again after the removal of a tag`, async () => {
+      const cluster = await sharedCluster('a', 'b')
+      const { a, b } = await cluster.group({ load: undefined })
+      const key = cluster.key('a')
+      await a.claim(key)
+      const waiting = b.getOrSet(key, () => 'made')
+      await sleep()
+      await a.removeByTag('t')
+      await a.claim(key)
+      await (way === 'clear' ? a.clear() : a.remove(key))
+      expect([await duration(waiting), await waiting]).to.deep.equal([0, 'made'])
+    })
+  }
+
   it('does not wait for its own claim when the answer that granted it is lost with the connection', async () => {
     const cluster = await startCluster(['a', 'b'])
     const { a, b } = await cluster.group({ load: undefined, loadTimeout: 600_000 })
