@@ -90,7 +90,11 @@ export class CycleDetector {
 
   /** Records that a loader waits for a key until `work` is over. */
   record (load: WatchedLoad, key: string, work: { readonly isOver: boolean }): void {
-    for (const [name, wait] of load.waits) if (wait.work.isOver) load.waits.delete(name)
+    // only the oldest waits: to go through all of them for each key of a long list would block the process
+    for (const [name, wait] of load.waits) {
+      if (!wait.work.isOver) break
+      load.waits.delete(name)
+    }
     const target = this.#keyOf(key)
     load.waits.set(nameOf(target), { target, work })
   }

@@ -213,6 +213,18 @@ describe('a get', () => {
       expect(loads).to.deep.equal(cases.map(() => 'b'))
     })
 
+    it('does not hang when two members take each other for the owner, and ask each other at once', async () => {
+      const cluster = await startCluster(['a', 'b'])
+      const { a, b: withLoader } = await cluster.group()
+      const keys = cluster.keys(2, 'b') as [string, string]
+      await withLoader.close()
+      const b = cluster.member('b').group<string>(a.name, { ttl: Infinity })
+      expect([a, b].map(group => group.owner(keys[0]).name)).to.deep.equal(['b', 'a'])
+      const gets = Promise.all([a.getMany(keys), b.getMany(keys)])
+      const values = keys.map(key => `${key} from a`)
+      expect([await duration(gets), await gets]).to.deep.equal([0, [values, values]])
+    })
+
     it('is loaded by a member that forwards it to an owner without a loader', async () => {
       const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
       await cluster.setRing(['b'], 'a')
