@@ -6,13 +6,16 @@ import type { Socket } from 'node:dgram'
 export class UnwiredSockets {
   /** What would have been sent. */
   readonly sent: Uint8Array[] = []
+  /** While set, each `bind` fails as if another program had the port. */
+  isPortTaken = false
   readonly #sockets: Socket[] = []
 
   readonly #onSocket = (message: unknown): void => {
     const { socket } = message as { socket: Socket }
     const bind = (...args: unknown[]): Socket => {
       const then = args.at(-1)
-      if (typeof then === 'function') (then as () => void)()
+      if (this.isPortTaken) process.nextTick(() => socket.emit('error', Object.assign(new Error('port in use'), { code: 'EADDRINUSE' })))
+      else if (typeof then === 'function') (then as () => void)()
       return socket
     }
     this.#sockets.push(Object.assign(socket, { bind, send: (bytes: Uint8Array) => { this.sent.push(bytes) } }))

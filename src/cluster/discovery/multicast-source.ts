@@ -105,17 +105,24 @@ export class MulticastSource implements DiscoverySource {
     })
     mdns.on('warning', err => { log('mDNS on %s - %e', where, err) })
     mdns.on('error', err => { log.error('mDNS on %s failed - %e', where, err) })
-    // the first packet binds the socket, and the next one tries again if another program had the port
-    let needsBind = true
-    const onBindError = (): void => { needsBind = true }
-    socket.on('error', onBindError).once('listening', () => socket.off('error', onBindError))
+    let bound: Promise<void> | undefined
     return {
+      // the first packet binds the socket, and the next one tries again if another program had the port. Sending has to
+      // wait for that, because an unbound socket would bind itself to a random port
       send: packet => {
         // exclusive, because workers of node:cluster would share one socket, and each packet would reach one of them
-        if (needsBind) socket.bind({ port: PORT, exclusive: true })
-        needsBind = false
-        if ('questions' in packet) mdns.query(packet as createMdns.QueryOutgoingPacket)
-        else mdns.respond(packet as createMdns.ResponseOutgoingPacket)
+        bound ??= new Promise((resolve, reject) =>
+          socket.once('error', reject).bind({ port: PORT, exclusive: true }, resolve)
+        )
+        bound.then(
+          () => {
+            if ('questions' in packet) mdns.query(packet as createMdns.QueryOutgoingPacket)
+            else mdns.respond(packet as createMdns.ResponseOutgoingPacket)
+          },
+          () => {
+            bound = undefined
+          }
+        )
       },
       close: () => new Promise(resolve => { mdns.destroy(resolve) })
     }

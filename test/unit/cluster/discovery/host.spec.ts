@@ -45,6 +45,23 @@ describe('host()', () => {
     }
   })
 
+  it('sends nothing while another program has the port, and binds it when it is free', async () => {
+    const sockets = new UnwiredSockets()
+    const { source, fake, clock } = start('test', ({ context }) => context.peerId.toString())
+    sockets.isPortTaken = true
+    try {
+      await source.start()
+      await until(() => fake.log.errors.length > 0, { what: 'the failure is logged' })
+      expect(sockets.sent).to.deep.equal([])
+      sockets.isPortTaken = false
+      await clock.advance(1_000)
+      await until(() => sockets.sent.length > 0, { what: 'it has asked' })
+    } finally {
+      await source.stop()
+      sockets.restore()
+    }
+  })
+
   it('repeats its first query only until another process has answered', async () => {
     const sockets = new UnwiredSockets()
     const { source, fake, clock } = start('test', ({ context }) => context.peerId.toString())
