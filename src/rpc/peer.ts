@@ -114,7 +114,7 @@ export class Peer {
   // ---- asking the peer ----
 
   /**
-   * Asks for the values of 1 to MAX_PENDING_REQUESTS keys. Keys that lose their stream are sent once more. `receiver`
+   * Asks for the values of 1 to MAX_BATCH_KEYS keys. Keys that lose their stream are sent once more. `receiver`
    * may be called before this returns.
    */
   get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): Pick<PendingGet, 'cancel'> {

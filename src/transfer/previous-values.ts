@@ -3,7 +3,7 @@
 // loads, and removal-check.ts checks the answers.
 
 import { within } from '../util/clock.js'
-import { BUSY_FOR, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { BUSY_FOR, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
@@ -141,6 +141,7 @@ export class PreviousValues {
   #sourcesOf (key: string, now: number): string[] {
     const { view, network } = this.#context
     const { settings: { copies }, history, sources } = this.#group
+    if (sources.size === 0 && copies === 1) return []
     const hash = hash32(key)
     const owner = history.current.owner(hash)
     const isOwner = owner === view.self
@@ -232,15 +233,18 @@ export class PreviousValues {
     return new Promise(resolve => {
       const values = new Array<Value | undefined>(keys.length)
       let open = keys.length
-      this.#context.network.peer(id).get(this.#group.name, keys, mode, {
-        waits,
-        answered: (index, value) => {
-          values[index] = value && { ...value, bytes: new Uint8Array(value.bytes) }
-          open--
-        },
-        failed: () => { open-- },
-        flush: () => { if (open === 0) resolve(values) }
-      })
+      // the loads of one tick may have more keys than fit in a request
+      for (let from = 0; from < keys.length; from += MAX_BATCH_KEYS) {
+        this.#context.network.peer(id).get(this.#group.name, keys.slice(from, from + MAX_BATCH_KEYS), mode, {
+          waits,
+          answered: (index, value) => {
+            values[from + index] = value && { ...value, bytes: new Uint8Array(value.bytes) }
+            open--
+          },
+          failed: () => { open-- },
+          flush: () => { if (open === 0) resolve(values) }
+        })
+      }
     })
   }
 
