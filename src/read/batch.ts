@@ -168,7 +168,11 @@ export class Batch<V> {
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
     if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
     if (resyncing === undefined) this.#reader.fetch(started, counts)
-    else void resyncing.then(() => { this.#reader.fetch(this.#reader.stillMissing(started), counts) })
+    else {
+      void resyncing.then(() => {
+        this.#reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())), counts)
+      })
+    }
   }
 
   #settle (index: number, result: FlightResult | undefined, err?: unknown): void {

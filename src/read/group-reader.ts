@@ -88,17 +88,6 @@ export class GroupReader<V> {
     for (const read of reads.values()) this.#send(read, counts)
   }
 
-  /** Lands the flights whose values have come into memory while they waited. @returns the flights that are left */
-  stillMissing (flights: readonly Flight[]): Flight[] {
-    const { memory, clock } = this.group
-    const now = clock.now()
-    return flights.filter(flight => {
-      const held = memory.peek(flight.key, now, 'fresh')
-      if (held !== undefined) flight.settle(held)
-      return !flight.isOver
-    })
-  }
-
   #send (read: RemoteRead, counts: GroupCounts): void {
     const { group } = this
     const { flights } = read
@@ -221,7 +210,7 @@ export class GroupReader<V> {
       const isOwner = next !== undefined && next === group.ring.owner(flight.key)
       flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
       // the value may have been loaded here for others, while this get waited for a member that could not answer
-      if (this.stillMissing([flight]).length === 0) continue
+      if (!group.isMissing(flight, now)) continue
       if (next === undefined || next === group.peers.self) this.#loadHere(flight, counts, err)
       else addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : 'forwarded', turn + 1, flight)
     }

@@ -15,7 +15,7 @@ import type { Observer } from '../observability/tracing.js'
 import type { Usage } from '../observability/usage/usage.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { Clock } from '../util/clock.js'
-import type { FlightResult } from './flights.js'
+import type { Flight, FlightResult } from './flights.js'
 import type { KeyOwners, Peers, TransferHooks } from './peers.js'
 import type { GroupSettings } from './settings.js'
 
@@ -167,6 +167,13 @@ export class GroupState<V> {
    */
   resync (now: number): Promise<void> | undefined {
     return this.peers.fence.isOpen(now) ? undefined : this.peers.fence.resync()
+  }
+
+  /** Lands a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */
+  isMissing (flight: Flight, now: number): boolean {
+    const held = this.memory.peek(flight.key, now, 'fresh')
+    if (held !== undefined) flight.settle(held)
+    return !flight.isOver
   }
 
   /** The value of a result, for one caller. @throws CodecError */

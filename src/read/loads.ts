@@ -143,7 +143,8 @@ export class Loads<V> {
     const group = this.#group
     const { peers, clock } = group
     const now = clock.now()
-    const loads = all.filter(load => this.#isMissing(load, now))
+    // a get that asked the owner in vain may continue here in the very tick in which this member gets the value
+    const loads = all.filter(({ flight }) => group.isMissing(flight, now))
     if (loads.length === 0) return
     // ask for the leases now, so that the answers come while the loads run
     const contacts = new Map<string, OwnLoad<V>['contact']>()
@@ -159,13 +160,6 @@ export class Loads<V> {
     else void fetching.then(values => { this.#fetched(loads, values) })
   }
 
-  /** A get that asked the owner in vain may continue here in the very tick in which this member gets the value. */
-  #isMissing ({ flight }: OwnLoad<V>, now: number): boolean {
-    const held = this.#group.memory.peek(flight.key, now, 'fresh')
-    if (held !== undefined) flight.settle(held)
-    return !flight.isOver
-  }
-
   #fetched (loads: ReadonlyArray<OwnLoad<V>>, values: FetchedValues): void {
     const { ring, clock } = this.#group
     const now = clock.now()
@@ -174,7 +168,7 @@ export class Loads<V> {
       const { flight } = load
       const value = values[i]
       if (value?.isHeld === true) flight.settle(value)
-      else if (!this.#isMissing(load, now)) continue
+      else if (!this.#group.isMissing(flight, now)) continue
       else if (value !== undefined) this.#loaded(load, value)
       else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
       else {
@@ -193,7 +187,7 @@ export class Loads<V> {
     if (contact !== undefined && !hasContact && group.memory.roleOf(flight.key) === 'moving') {
       // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
       // owner to serve it
-      void contact.then(() => { if (this.#isMissing(load, group.clock.now())) this.#run(load, true) })
+      void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.#run(load, true) })
     } else if (group.hasLoader) this.loader.load(load)
     else this.remote.load(load)
   }
