@@ -2,7 +2,6 @@
 
 import { tagOf } from './group-terms.js'
 import { HashRing, hash32 } from './ring/hash-ring.js'
-import { placement } from './ring/placement.js'
 import type { GroupTerms } from '../read/peers.js'
 import type { MemberGroups } from './member-groups.js'
 import type { RingPeer } from './ring/hash-ring.js'
@@ -69,11 +68,6 @@ export class GroupRing {
   /** The member next in line for a key, which is asked when the owner cannot be. */
   successor (key: string): string | undefined {
     return this.owners(key, 2)[1]
-  }
-
-  /** The members that should have the value of a key: see ring/placement.ts. */
-  placement (key: string, copies: 1 | 2): readonly string[] {
-    return placement(this.current, hash32(key), copies)
   }
 
   /** Whether a member has the group, as far as this node knows. */

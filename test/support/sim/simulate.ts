@@ -14,6 +14,8 @@ import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
 import { Workload } from './workload.js'
 import { REPLICA_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/util/constants.js'
+import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { placement } from '../../../src/cluster/ring/placement.js'
 import { TIMINGS } from '../../../src/cluster/membership/timings.js'
 import { seeded } from '../seeds.js'
 import type { TimingPreset } from '../../../src/api/types/groupcache.js'
@@ -222,7 +224,7 @@ class Run {
     if (victim === undefined || this.#network.processes.size < 3) return
     const had = this.#plan.keys.filter(key => {
       // there is none where all others still wait for a place
-      const [owner, second] = victim.core.view.ringOf(victim.cacheGroup.name).placement(key, 2)
+      const [owner, second] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
       return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
     })
