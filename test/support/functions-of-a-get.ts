@@ -1,4 +1,4 @@
-// Prints the files of src/ whose functions run at each get of a value that another member has, as JSON. Both members are in this process. Run with tsx.
+// Prints the functions of src/ that run at each get of a value that another member has, as JSON. Both members are in this process. Run with tsx.
 
 import { Session } from 'node:inspector/promises'
 import { keyOwnedBy, startCluster, stopNodes } from './nodes.js'
@@ -24,10 +24,13 @@ for (let i = 0; i < GETS; i++) {
   await group.get(keys[i % keys.length] as string)
   const { result } = await session.post('Profiler.takePreciseCoverage')
   for (const { url, functions } of result) {
-    if (url.startsWith(SRC) && functions.some(({ ranges }) => ranges.some(({ count }) => count > 0))) ran.set(url, (ran.get(url) ?? 0) + 1)
+    for (const { functionName, ranges: [whole] } of url.startsWith(SRC) ? functions : []) {
+      const name = `${url.slice(SRC.length)}:${whole?.startOffset} ${functionName}`
+      if (whole?.count !== 0) ran.set(name, (ran.get(name) ?? 0) + 1)
+    }
   }
 }
 session.disconnect()
 await stopNodes()
-// what runs now and then is what members do in the background; the clock of members in tests is no part of the way
-console.log(JSON.stringify([...ran].filter(([, times]) => times === GETS).map(([url]) => url.slice(SRC.length)).filter(file => !file.startsWith('testing/')).sort()))
+// What runs only now and then is background work. The clock of the test kit is not part of a get.
+console.log(JSON.stringify([...ran].filter(([name, times]) => times === GETS && !name.startsWith('integrations/')).map(([name]) => name).sort()))
