@@ -56,6 +56,8 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 const STORE_SHARE = 1 / 2
 /** Milliseconds within which a client-only member usually finds a member that keeps values. */
 const OWNERS_FOUND_WITHIN = 1_500
+/** The most members or addresses that one kind of network warning names. Further ones usually have the same cause. */
+const MAX_NETWORK_WARNINGS = 16
 
 /** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
@@ -127,7 +129,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       log,
       groups,
       observer: monitor.metrics,
-      warn: deduplicated(monitor.log.warn),
+      warn: deduplicated(monitor.log.warn, MAX_NETWORK_WARNINGS),
       mayJoin,
       onMember: (kind, member) => {
         const id = member.peerId.toString()

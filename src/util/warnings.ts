@@ -6,9 +6,6 @@ import { addTo } from './limits.js'
 /** @param subject - the member or address that the warning is about, if it may be given for several */
 export type Warn = (code: string, message: string, subject?: string) => void
 
-/** The most subjects per code. Further ones usually have the same cause. */
-const MAX_SUBJECTS = 16
-
 /** The labels of a Node.js warning. Node.js prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {
   return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
@@ -18,12 +15,12 @@ export function warn (code: string, message: string): void {
   process.emitWarning(message, warningOf(code))
 }
 
-/** Wraps `emit` so that it runs once for each code and subject. */
-export function deduplicated (emit: Warn): Warn {
+/** Wraps `emit` so that it runs once for each code and subject, for at most `maxSubjects` per code. */
+export function deduplicated (emit: Warn, maxSubjects = Infinity): Warn {
   const emitted = new Map<string, Set<string>>()
   return (code, message, subject = '') => {
     const subjects = emitted.get(code)
-    if (subjects !== undefined && (subjects.has(subject) || subjects.size >= MAX_SUBJECTS)) return
+    if (subjects !== undefined && (subjects.has(subject) || subjects.size >= maxSubjects)) return
     addTo(emitted, code, subject)
     emit(code, message)
   }

@@ -3,9 +3,9 @@ import { isExposed } from '../../src/api/standalone-node.js'
 import { deduplicated } from '../../src/util/warnings.js'
 
 describe('warnings', () => {
-  it('are emitted once for each code and subject, for sixteen subjects at most', () => {
+  it('are emitted once for each code and subject, up to a limit', () => {
     const emitted: string[] = []
-    const warn = deduplicated((code, message) => { emitted.push(`${code} ${message}`) })
+    const warn = deduplicated((code, message) => { emitted.push(`${code} ${message}`) }, 16)
     for (const message of ['first', 'second']) for (const code of ['A', 'B']) warn(code, message)
     expect(emitted).to.deep.equal(['A first', 'B first'])
     for (let i = 0; i < 100; i++) warn('C', 'text', String(i >> 1))
