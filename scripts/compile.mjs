@@ -10,7 +10,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres', 'examples/undici']
 const FILES = ['examples/free-ports.ts']
 /** Tests start many of these programs. Packed into one file, as dist/ is, each starts in half of the time. */
-const WORKERS = ['test/support/worker', 'test/soak/worker', 'test/overload/worker', 'src/integrations/cli/main']
+const WORKERS = ['test/support/worker', 'test/stress/soak/worker', 'test/stress/overload/worker', 'src/integrations/cli/main']
 /** For `node`, in front of such a program. One thread collects garbage: the others have their own work. */
 export const FLAGS = ['--no-warnings', '--max-semi-space-size=32', '--single-threaded-gc']
 

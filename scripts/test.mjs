@@ -12,14 +12,14 @@ const WITHOUT_LONG = ['--fgrep', '[long]', '--invert']
 /** Of the tests with real processes, only those with this in their title run in `gate`: one for each guarantee in the README. */
 const ONLY_GATE = ['--fgrep', '[gate]']
 /** The longest first, so that all cores are busy to the end. */
-const QUICK = ['simulation', 'smoke', 'cluster', 'guarantees', 'hazards', 'unit']
+const QUICK = ['simulation', 'cluster', 'guarantees', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const PROCESSES = 'processes'
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
 const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require', './scripts/no-unhandled.cjs', '--reporter', 'scripts/short-reporter.cjs']
 const INTERRUPTED = 130
 const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
-  .filter(file => file.endsWith('.spec.ts')).map(file => file.includes('/') ? file.slice(0, file.indexOf('/')) : '.'))]
+  .filter(file => file.endsWith('.spec.ts')).map(file => file.slice(0, file.indexOf('/'))))]
 
 const SETS = {
   quick: () => {
@@ -28,12 +28,12 @@ const SETS = {
     mocha(QUICK, WITHOUT_LONG)
   },
   gate: () => {
-    mocha(['.', 'documents'], WITHOUT_LONG)
+    mocha(['package'], [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
     processes(ONLY_GATE)
   },
   all: () => {
-    // The frameworks come last: their servers wait for each other only as long as a page usually takes.
-    mocha([...new Set([...QUICK, ...folders])].filter(name => name !== PROCESSES && name !== 'frameworks').concat('frameworks'))
+    // The package's frameworks come last: their servers wait for each other only as long as a page usually takes.
+    mocha([...new Set([...QUICK, ...folders])].filter(name => name !== PROCESSES && name !== 'package').concat('package'))
     processes()
   }
 }
@@ -70,7 +70,7 @@ function processes (options = []) {
 
 /** Runs the specs of folders. What fails does not keep the next call from running. */
 function mocha (names, options = [], jobs = Number(values.jobs)) {
-  const specsIn = name => readdirSync(`${ROOT}${compiled}/test/${name}`, { recursive: name !== '.', encoding: 'utf8' }).filter(file => file.endsWith('.spec.js')).sort().map(file => `${compiled}/test/${name}/${file}`)
+  const specsIn = name => readdirSync(`${ROOT}${compiled}/test/${name}`, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.spec.js')).sort().map(file => `${compiled}/test/${name}/${file}`)
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
   const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...names.flatMap(specsIn)], { cwd: ROOT, stdio: 'inherit' })
   if (signal === 'SIGINT') process.exit(INTERRUPTED)

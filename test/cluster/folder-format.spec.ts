@@ -1,4 +1,4 @@
-// What users have stored opens in every later release. The folders in test/vectors/ were written by the first release of their format, and are never written again:
+// What users have stored opens in every later release. The folders in test/support/vectors/ were written by the first release of their format, and are never written again:
 // a new format gets a new folder beside them.
 
 import { gossipsub } from '@libp2p/gossipsub'
@@ -42,7 +42,7 @@ describe('a folder of format 1', () => {
     await rm(folder, { recursive: true })
   })
 
-  const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../vectors/${name}`, import.meta.url)), folder, { recursive: true })
+  const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../support/vectors/${name}`, import.meta.url)), folder, { recursive: true })
 
   for (const [name, options] of [['folder-1', {}], ['folder-1-secret', { secret: SECRET }]] as const) {
     it(`has its values, tags, ttls and ages: ${name}`, async () => {

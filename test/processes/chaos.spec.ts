@@ -2,14 +2,14 @@
 // SEED and SECONDS play another one.
 
 import { expect } from 'chai'
-import { bundleWorker } from '../chaos/bundle.js'
-import { KINDS } from '../chaos/fault.js'
-import { figuresOf } from '../chaos/many.js'
-import { run } from '../chaos/run.js'
-import { scheduleOf } from '../chaos/schedule.js'
-import { tableOf } from '../chaos/table.js'
+import { bundleWorker } from '../stress/chaos/bundle.js'
+import { KINDS } from '../stress/chaos/fault.js'
+import { figuresOf } from '../stress/chaos/many.js'
+import { run } from '../stress/chaos/run.js'
+import { scheduleOf } from '../stress/chaos/schedule.js'
+import { tableOf } from '../stress/chaos/table.js'
 import { leaveOut } from '../support/leave-out.js'
-import type { Bundle } from '../chaos/bundle.js'
+import type { Bundle } from '../stress/chaos/bundle.js'
 
 const SECONDS = Number(process.env['SECONDS'] ?? 12)
 /** Between them they have all kinds of faults, and the last of them is in namespaces. `npm run chaos` is for those that nobody has seen yet. */

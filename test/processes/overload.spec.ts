@@ -3,9 +3,9 @@
 
 import { expect } from 'chai'
 import { MAX_WAITING_GETS } from '../../src/util/constants.js'
-import { OverloadRun } from '../overload/overload-run.js'
+import { OverloadRun } from '../stress/overload/overload-run.js'
 import { endChildren } from '../support/child.js'
-import type { Outcome } from '../overload/overload-run.js'
+import type { Outcome } from '../stress/overload/overload-run.js'
 
 /** MiB that a member may take beside what it had: bounds, not measurements. */
 const MOST_MEMORY = 700

@@ -2,12 +2,12 @@
 // that what was opened for it is closed again afterwards. Growth takes longer to see: npm run soak.
 
 import { expect } from 'chai'
-import { STAYING, SoakCluster } from '../soak/soak-cluster.js'
-import { Churn, pause } from '../soak/churn.js'
+import { STAYING, SoakCluster } from '../stress/soak/soak-cluster.js'
+import { Churn, pause } from '../stress/soak/churn.js'
 import { SEEDS, seeded } from '../support/seeds.js'
 import { endChildren } from '../support/child.js'
 import { until } from '../support/until.js'
-import type { Vitals } from '../soak/vitals.js'
+import type { Vitals } from '../stress/soak/vitals.js'
 
 const SEED = SEEDS.at(-1) as number
 const SECONDS = Number(process.env['SECONDS'] ?? 25)

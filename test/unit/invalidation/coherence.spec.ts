@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/constants.js'
-import { heldMemory } from '../../fuzz/memory.js'
+import { heldMemory } from '../../stress/fuzz/memory.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
 import { announced, keys } from './fake-network.js'

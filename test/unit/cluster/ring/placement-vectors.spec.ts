@@ -11,7 +11,7 @@ interface Vectors {
   rings: Array<{ members: Array<{ name: string, weight: number }>, owners: Record<string, string[]> }>
 }
 
-const vectors = JSON.parse(readFileSync(new URL('../../../vectors/placement.json', import.meta.url), 'utf8')) as Vectors
+const vectors = JSON.parse(readFileSync(new URL('../../../support/vectors/placement.json', import.meta.url), 'utf8')) as Vectors
 
 describe('the test vectors of placement', () => {
   it('are those of the hash', () => {

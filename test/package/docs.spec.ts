@@ -1,0 +1,69 @@
+// Checks the documentation of metrics, warnings and errors against the source.
+
+import { prometheusMetrics } from '@libp2p/prometheus-metrics'
+import { expect } from 'chai'
+import { existsSync, readFileSync, readdirSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { Registry } from 'prom-client'
+import { startNode, stopNodes } from '../support/nodes.js'
+
+const SRC = fileURLToPath(new URL('../../src/', import.meta.url))
+const read = (file: string): string => readFileSync(new URL(`../../docs/${file}`, import.meta.url), 'utf8')
+
+describe('the documents', () => {
+  let names: string[] = []
+  before(async () => {
+    const registry = new Registry()
+    await startNode({ metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })
+    names = registry.getMetricsAsArray().map(({ name }) => name).filter(name => name.startsWith('groupcache_')).sort()
+  })
+  after(stopNodes)
+
+  it('list exactly the metrics that exist', () => {
+    const listed = [...read('operating.md').matchAll(/^\| `(groupcache_\w+)` \|/gm)].map(([, name]) => name)
+    expect(listed.sort()).to.deep.equal(names)
+  })
+
+  it('have a dashboard that queries only existing metrics', () => {
+    const dashboard = JSON.parse(read('grafana/groupcache.json')) as { panels: Array<{ title: string, targets: Array<{ expr: string }> }> }
+    for (const { title, targets } of dashboard.panels) {
+      for (const { expr } of targets) {
+        const asked = [...expr.matchAll(/groupcache_\w+/g)].map(([name]) => name.replace(/_(?:count|bucket)$/, ''))
+        expect(asked, title).to.not.have.length(0)
+        for (const name of asked) expect(names, title).to.include(name)
+      }
+    }
+  })
+
+  it('quote warnings and errors correctly, and list every warning code', () => {
+    const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => readFileSync(`${SRC}${file}`, 'utf8')).join('\n').replaceAll('\\`', '')
+      // a long message is written as several strings
+      .replaceAll(/[`'] \+\s+[`']/g, '')
+    const manual = read('troubleshooting.md')
+    const rows = manual.slice(manual.indexOf('## Warnings')).split('\n').filter(line => line.startsWith('| `')).map(line => line.split(' | '))
+    expect(rows.length).to.be.greaterThan(30)
+    for (const [name = '', says = ''] of rows) {
+      // the fixed text between the placeholders
+      const parts = [...says.matchAll(/`([^`]+)`/g)].flatMap(([, text = '']) => text.split('…')).map(part => part.trim()).filter(part => /\w{4}/.test(part))
+      expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
+    }
+    const codes = new Set([...sources.matchAll(/'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
+    // an environment variable
+    codes.delete('GROUPCACHE_ZONE')
+    expect(codes.size).to.be.greaterThan(20)
+    expect([...codes].filter(code => !manual.includes(`\`${code}\``))).to.deep.equal([])
+  })
+
+  it('repeat in the README only rows of the performance page', () => {
+    const [, section = ''] = /^## Performance$(.*?)^## /ms.exec(read('../README.md')) ?? []
+    const rows = section.split('\n').filter(line => line.startsWith('|'))
+    expect(rows.length).to.be.greaterThan(2)
+    expect(read('performance.md').split('\n')).to.include.members(rows)
+  })
+
+  it('name only existing tests for the threats', () => {
+    const named = [...read('internals/reliability.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
+    expect(named.length).to.be.greaterThan(20)
+    expect(named.filter(file => !existsSync(new URL(`../../${file}`, import.meta.url)))).to.deep.equal([])
+  })
+})

@@ -1,0 +1,122 @@
+// The architecture: imports point down only, and a name stands for one thing. See docs/internals/architecture.md.
+
+import { expect } from 'chai'
+import { readFileSync, readdirSync } from 'node:fs'
+import { dirname, join, normalize, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const SRC = fileURLToPath(new URL('../../src', import.meta.url))
+const TEST = fileURLToPath(new URL('..', import.meta.url))
+
+/** From the top down; what stands in one row may import within the row, as long as there is no cycle. */
+const LAYERS: readonly string[][] = [
+  ['integrations/'],
+  ['index.ts'],
+  ['api/'],
+  ['observability/'],
+  ['cluster/', 'transfer/'],
+  ['read/'],
+  ['invalidation/'],
+  ['cluster/discovery/'],
+  ['rpc/'],
+  ['transport/'],
+  ['cluster/membership/'],
+  ['cluster/ring/', 'store/', 'observability/usage/'],
+  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'util/'],
+  ['api/types/']
+]
+/** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
+const PURE = ['invalidation/', 'cluster/membership/', 'cluster/ring/', 'store/', 'read/flights.ts']
+const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
+
+interface Import { from: string, to: string, isType: boolean }
+
+function sourceFiles (): string[] {
+  return readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => normalize(file))
+}
+
+function importsOf (file: string): Import[] {
+  const text = readFileSync(join(SRC, file), 'utf8')
+  const found = text.matchAll(/^(?:import|export)\s(type\s)?(?:[^'"]*?\sfrom\s)?['"]([^'"]+)['"]/gm)
+  return [...found].map(([, type, to]) => ({ from: file, to: to as string, isType: type !== undefined }))
+}
+
+function target ({ from, to }: Import): string | undefined {
+  return to.startsWith('.') ? relative(SRC, join(SRC, dirname(from), to)).replace(/\.js$/, '.ts') : undefined
+}
+
+function layerOf (file: string): number {
+  const [longest] = LAYERS.flat().filter(name => file.startsWith(name)).sort((a, b) => b.length - a.length)
+  if (longest === undefined) throw new Error(`${file} is in no layer`)
+  return LAYERS.findIndex(names => names.includes(longest))
+}
+
+/** What is wrong with an import, if anything. */
+function fault (link: Import): string | undefined {
+  const to = target(link)
+  if (to === undefined) {
+    const isPure = PURE.some(folder => link.from.startsWith(folder))
+    return isPure && !PURE_IMPORTS.includes(link.to) ? `${link.from} is pure and imports ${link.to}` : undefined
+  }
+  return layerOf(to) < layerOf(link.from) ? `${link.from} imports ${to}, which is above it` : undefined
+}
+
+function findCycle (edges: ReadonlyMap<string, string[]>): string[] | undefined {
+  const done = new Set<string>()
+  const visit = (file: string, path: string[]): string[] | undefined => {
+    if (path.includes(file)) return [...path.slice(path.indexOf(file)), file]
+    if (done.has(file)) return undefined
+    for (const next of edges.get(file) ?? []) {
+      const cycle = visit(next, [...path, file])
+      if (cycle !== undefined) return cycle
+    }
+    done.add(file)
+    return undefined
+  }
+  for (const file of edges.keys()) {
+    const cycle = visit(file, [])
+    if (cycle !== undefined) return cycle
+  }
+  return undefined
+}
+
+describe('the layers', () => {
+  const imports = sourceFiles().flatMap(importsOf)
+
+  it('import downward only, and the pure ones nothing of the network', () => {
+    expect(imports.length).to.be.greaterThan(100)
+    expect(imports.flatMap(link => fault(link) ?? [])).to.deep.equal([])
+  })
+
+  it('would be told from an upward import', () => {
+    expect(fault({ from: 'store/arena.ts', to: '../read/batch.js', isType: true })).to.include('above')
+    expect(fault({ from: 'cluster/membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
+  })
+
+  it('have no cycle, types included', () => {
+    const edges = new Map(sourceFiles().map(file => [file, importsOf(file).flatMap(link => target(link) ?? [])]))
+    expect(findCycle(edges)).to.equal(undefined)
+    expect(findCycle(new Map([['a', ['b']], ['b', ['c']], ['c', ['a']]]))).to.deep.equal(['a', 'b', 'c', 'a'])
+  })
+})
+
+describe('tests outside test/unit/ and test/support/', () => {
+  it('import nothing from src/read/, src/store/ or src/transfer/, so that this code can be replaced under them', () => {
+    const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
+    expect(files.length).to.be.greaterThan(100)
+    expect(files.filter(file => /\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//.test(readFileSync(join(TEST, file), 'utf8')))).to.deep.equal([])
+  })
+})
+
+describe('the names of classes and types', () => {
+  it('each stand for one thing', () => {
+    const filesByName = new Map<string, string[]>()
+    for (const file of sourceFiles()) {
+      for (const [name] of readFileSync(join(SRC, file), 'utf8').matchAll(/(?<=^(?:export )?(?:abstract )?(?:class|interface|type) )\w+/gm)) {
+        filesByName.set(name, [...filesByName.get(name) ?? [], file])
+      }
+    }
+    expect(filesByName.size).to.be.greaterThan(100)
+    expect([...filesByName].filter(([, files]) => files.length > 1).map(([name, files]) => `${name}: ${files.join(', ')}`)).to.deep.equal([])
+  })
+})

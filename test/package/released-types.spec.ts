@@ -1,0 +1,73 @@
+// A program that is typed against the released version compiles against today's.
+
+import { expect } from 'chai'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import ts from 'typescript'
+import { buildReleased, hasReleased } from '../support/released.js'
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const ENTRIES = ['index', 'keyv/index', 'next/index', 'opentelemetry/index', 'side-door/index', 'testing/index']
+/** Where an entry has its source today. */
+const sourceOf = (entry: string): string => entry === 'index' ? entry : `integrations/${entry.replace('side-door', 'http-server')}`
+
+const { options } = ts.parseJsonConfigFileContent(ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config, ts.sys, ROOT)
+const settings: ts.CompilerOptions = { ...options, noEmit: true, incremental: false, noUnusedLocals: false, skipLibCheck: true }
+
+describe('the types of the released version', function () {
+  this.timeout(180_000)
+  let folder: string | undefined
+
+  afterEach(() => {
+    if (folder !== undefined) rmSync(folder, { recursive: true })
+  })
+
+  /** What is wrong with a program of these files. */
+  function faultsIn (files: Record<string, string>): string[] {
+    const paths = Object.entries(files).map(([name, text]) => {
+      const path = join(folder as string, name)
+      writeFileSync(path, text)
+      return path
+    })
+    const program = ts.createProgram(paths, settings)
+    return paths.flatMap(path => program.getSemanticDiagnostics(program.getSourceFile(path)).map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n')))
+      // a class with private members is another one in each version, however alike they are; no program has both
+      .filter(text => !text.includes('refers to a different member that cannot be accessed'))
+      // the cache and the groups that a program hands to a side door were made by the same version
+      .filter(text => !/Types of property 'cache' are incompatible.*is missing the following properties/s.test(text))
+      .filter(text => !text.includes("missing the following properties from type 'Group<V>'"))
+  }
+
+  it('are all there, and what they name can be used as before', async function () {
+    if (!hasReleased()) this.skip()
+    const released = fileURLToPath(new URL('src', await buildReleased()))
+    folder = mkdtempSync(join(dirname(released), 'types-'))
+    const from = (source: string, entry: string): string => `./${relative(folder as string, join(source, entry))}.js`
+    const program = ts.createProgram(ENTRIES.map(entry => join(released, `${entry}.ts`)), settings)
+    const checker = program.getTypeChecker()
+    const files: Record<string, string> = {}
+    for (const entry of ENTRIES) {
+      const values = Object.keys(await import(new URL(`dist/${entry}.js`, await buildReleased()).href) as object)
+      const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(join(released, `${entry}.ts`)) as ts.SourceFile) as ts.Symbol)
+      expect(exported.length).to.be.greaterThan(0)
+      const classes = exported.filter(({ name }) => !values.includes(name)).flatMap(each => {
+        const symbol = (each.flags & ts.SymbolFlags.Alias) === 0 ? each : checker.getAliasedSymbol(each)
+        const { typeParameters = [] } = checker.getDeclaredTypeOfSymbol(symbol) as ts.InterfaceType
+        return (symbol.flags & ts.SymbolFlags.Class) === 0 ? [] : [{ name: each.name, type: `${each.name}${typeParameters.length === 0 ? '' : `<${typeParameters.map(() => 'string').join()}>`}` }]
+      })
+      files[`${entry.replace('/', '-')}.ts`] = [
+        `import * as released from '${from(released, entry)}'`,
+        `import * as today from '${from(join(ROOT, 'src'), sourceOf(entry))}'`,
+        `import type { ${exported.map(({ name }) => name).join(', ')} } from '${from(join(ROOT, 'src'), sourceOf(entry))}'`,
+        'type Public<T> = { [Name in keyof T]: T[Name] }',
+        // a function takes what it took, and returns what can be used as what it returned
+        ...values.map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),
+        ...classes.map(({ name, type }) => `export const ${name}Then = (it: today.${type}): Public<released.${type}> => it`)
+      ].join('\n')
+    }
+    // programs build members themselves, in their tests for example
+    files['index.ts'] += '\nexport const member = (it: released.Member): today.Member => it'
+    expect(faultsIn(files)).to.deep.equal([])
+  })
+})

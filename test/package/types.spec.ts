@@ -1,0 +1,29 @@
+// What TypeScript knows of values, in a program for Node.js alone that also checks the types of its dependencies.
+
+import { expect } from 'chai'
+import { fileURLToPath } from 'node:url'
+import ts from 'typescript'
+
+const PROGRAM = fileURLToPath(new URL('../support/typed-program.ts', import.meta.url))
+/** The declarations of `msgpackr/pack` do not resolve. Users never load them: no public type names msgpackr. */
+const MSGPACKR = fileURLToPath(new URL('../../node_modules/msgpackr/index.d.ts', import.meta.url))
+
+describe('the types', function () {
+  this.timeout(120_000)
+
+  it('know what a value is, and whether it may be absent, and ask for no types of the DOM', () => {
+    const program = ts.createProgram([PROGRAM], {
+      strict: true,
+      noEmit: true,
+      skipLibCheck: false,
+      types: ['node'],
+      paths: { 'msgpackr/pack': [MSGPACKR] },
+      lib: ['lib.es2023.d.ts', 'lib.es2024.promise.d.ts', 'lib.es2024.string.d.ts', 'lib.esnext.disposable.d.ts'],
+      target: ts.ScriptTarget.ES2022,
+      module: ts.ModuleKind.NodeNext,
+      moduleResolution: ts.ModuleResolutionKind.NodeNext
+    })
+    const faults = ts.getPreEmitDiagnostics(program).map(({ file, messageText }) => `${file?.fileName}: ${ts.flattenDiagnosticMessageText(messageText, ' ')}`)
+    expect(faults).to.deep.equal([])
+  })
+})

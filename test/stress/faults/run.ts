@@ -1,0 +1,172 @@
+// Puts one small fault at a time into a copy of src/ and runs the specs that should find it.
+// npm run faults -- --seed 1 --count 150             writes faults.json, and what was found of each folder
+// npm run faults -- --again faults.json --out b.json the same faults once more, in today's code, wherever it has moved to
+
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { transformSync } from 'esbuild'
+import { seeded } from '../../support/seeds.js'
+import { choose, folderOf } from './choose.js'
+import { findAgain, placesIn } from './places.js'
+import { findFailure, specsOf } from './trial.js'
+import type { Source } from './choose.js'
+import type { Fault, Place } from './places.js'
+
+const USAGE = `npm run faults -- [options]
+  --seed N        which faults (1)
+  --count N       how many, spread over the folders of src/ by their lines (150)
+  --commit NAME   the commit that they are put into (HEAD; what is not committed is left out)
+  --again FILE    the faults of an earlier result, found by their names
+  --out FILE      where the result goes, written after each fault; a run that was stopped goes on from there (faults.json)
+Needs git, Linux, and the right to make a network namespace.`
+
+interface Tried extends Fault {
+  /** `found` by `by`; `missed` by all specs; `shaky`: a test failed, but not again, or without the fault as well; `gone`: there is no such code any more. */
+  result: 'found' | 'missed' | 'shaky' | 'gone'
+  by?: string
+  ms: number
+}
+
+interface Batch { specs: string[], env: Record<string, string> }
+
+/** Specs beside test/unit/FOLDER that cover a folder and take seconds. */
+const WIDER: Record<string, RegExp> = {
+  store: /^simulation\/coherence\./,
+  invalidation: /^simulation\/coherence\./,
+  transfer: /^simulation\/coherence\./,
+  read: /^simulation\/(coherence|frozen-owner)\./,
+  'cluster/membership': /^simulation\/membership\./,
+  observability: /^cluster\/metrics\./,
+  'integrations/opentelemetry': /^cluster\/traces\./,
+  'integrations/http-server': /^cluster\/http-server/,
+  'integrations/testing': /^cluster\/testing\./
+}
+const MEMBERS = /^cluster\/(guarantees|lifecycle|secret|bad-input)\./
+/** Folders that the specs in test/guarantees/ do not run. */
+const BESIDE_GUARANTEES = /^(cluster\/discovery|integrations\/(?!testing))/
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: '1' },
+    count: { type: 'string', default: '150' },
+    commit: { type: 'string', default: 'HEAD' },
+    again: { type: 'string' },
+    out: { type: 'string', default: 'faults.json' },
+    help: { type: 'boolean', default: false }
+  }
+})
+
+function sourcesIn (copy: string): Source[] {
+  const files = readdirSync(join(copy, 'src'), { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).sort()
+  return files.map(file => {
+    const content = readFileSync(join(copy, 'src', file), 'utf8')
+    return { file, content, places: placesIn(file, content) }
+  })
+}
+
+/** Tests that were run without a fault, and whether they pass: a busy machine may fail some. */
+const passes = new Map<string, boolean>()
+
+/** Writes the JavaScript of a source file, which the specs run. */
+function compile (copy: string, file: string, content: string): void {
+  const { code } = transformSync(content, { loader: 'ts', format: 'esm', target: 'node20' })
+  writeFileSync(join(copy, file.replace(/\.ts$/, '.js')), code)
+}
+
+/** What is run for a fault, one batch after the other until something fails: first the specs that import its file, which are the likeliest to find it. */
+function batchesOf (copy: string, { file }: Place): Batch[] {
+  const folder = folderOf(file)
+  const all = specsOf(copy, /^unit\//)
+  const near = all.filter(spec => readFileSync(join(copy, spec), 'utf8').includes(`src/${file.replace(/\.ts$/, '.js')}`))
+  const own = specsOf(copy, folder === '.' ? /^unit\/[^/]+$/ : new RegExp(`^unit/${folder}/`))
+  return [
+    { specs: near, env: { SEED: '4' } },
+    { specs: own.filter(spec => !near.includes(spec)), env: { SEED: '4' } },
+    { specs: BESIDE_GUARANTEES.test(folder) ? [] : specsOf(copy, /^guarantees\//), env: {} },
+    { specs: specsOf(copy, WIDER[folder] ?? MEMBERS), env: { SEEDS: '60' } }
+  ].filter(({ specs }) => specs.length > 0)
+}
+
+async function attempt (copy: string, place: Place, content: string): Promise<Pick<Tried, 'result' | 'by'>> {
+  const file = join('src', place.file)
+  const faulty = content.slice(0, place.start) + place.replacement + content.slice(place.end)
+  let shaky: string | undefined
+  for (const { specs, env } of batchesOf(copy, place)) {
+    compile(copy, file, faulty)
+    const failure = await findFailure(copy, specs, env)
+    if (failure === undefined) continue
+    const { file: spec, title, isLate } = failure
+    const [own, only] = spec === '' ? [specs] : [[spec], title]
+    const isAgain = !isLate || await findFailure(copy, own, env, only) !== undefined
+    compile(copy, file, content)
+    const name = `${own.join()} ${title}`
+    if (isAgain && !passes.has(name)) passes.set(name, await findFailure(copy, own, env, only) === undefined)
+    if (isAgain && passes.get(name) === true) return { result: 'found', by: title }
+    shaky = title
+  }
+  return shaky === undefined ? { result: 'missed' } : { result: 'shaky', by: shaky }
+}
+
+function summary (tried: readonly Tried[]): string {
+  const folders = [...new Set(tried.map(({ file }) => folderOf(file)))].sort()
+  const line = (name: string, all: readonly Tried[]): string => {
+    const count = (result: Tried['result']): number => all.filter(each => each.result === result).length
+    const there = all.length - count('gone')
+    return [name.padEnd(14), `${count('found')} of ${there}`.padStart(10), `${there === 0 ? '-' : Math.round(count('found') / there * 100)} %`.padStart(6), ...count('shaky') > 0 ? [`  ${count('shaky')} shaky`] : [], ...count('gone') > 0 ? [`  ${count('gone')} gone`] : []].join('')
+  }
+  return [...folders.map(folder => line(folder, tried.filter(({ file }) => folderOf(file) === folder))), line('all', tried)].join('\n')
+}
+
+/** What a run for the same faults had found when it was stopped. */
+function triedBefore (commit: string, wanted: readonly Fault[]): Tried[] {
+  if (!existsSync(values.out)) return []
+  const { commit: before, faults } = JSON.parse(readFileSync(values.out, 'utf8')) as { commit: string, faults: Tried[] }
+  const isSame = before === commit && faults.length < wanted.length && faults.every(({ kind, text }, i) => kind === wanted[i]?.kind && text === wanted[i].text)
+  return isSame ? faults : []
+}
+
+async function main (): Promise<void> {
+  const copy = mkdtempSync(join(tmpdir(), 'faults-'))
+  process.once('exit', () => { rmSync(copy, { recursive: true, force: true }) })
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => { process.exit(1) })
+  const commit = execFileSync('git', ['rev-parse', '--verify', `${values.commit}^{commit}`], { encoding: 'utf8' }).trim()
+  execFileSync('tar', ['-x', '-C', copy], { input: execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 30 }) })
+  symlinkSync(resolve('node_modules'), join(copy, 'node_modules'))
+
+  // specs of the benchmarks use the package as users do
+  execFileSync('npm', ['run', 'build'], { cwd: copy, stdio: 'ignore' })
+  for (const folder of ['src', 'test', 'bench']) {
+    for (const file of readdirSync(join(copy, folder), { recursive: true, encoding: 'utf8' })) {
+      if (file.endsWith('.ts') && !file.endsWith('.d.ts')) compile(copy, join(folder, file), readFileSync(join(copy, folder, file), 'utf8'))
+    }
+  }
+
+  const sources = sourcesIn(copy)
+  const places = sources.flatMap(source => source.places)
+  const wanted: Fault[] = values.again === undefined
+    ? choose(sources, Number(values.count), seeded(Number(values.seed)))
+    : (JSON.parse(readFileSync(values.again, 'utf8')) as { faults: Fault[] }).faults
+  const tried = triedBefore(commit, wanted)
+  for (const [i, fault] of wanted.entries()) {
+    if (i < tried.length) continue
+    const begin = performance.now()
+    const place = findAgain(fault, places)
+    let outcome: Pick<Tried, 'result' | 'by'> = { result: 'gone' }
+    if (place !== undefined) {
+      const { content } = sources.find(({ file }) => file === place.file) as Source
+      outcome = await attempt(copy, place, content)
+      compile(copy, join('src', place.file), content)
+    }
+    const { kind, owner, text, nth, file, line } = place ?? fault
+    tried.push({ kind, owner, text, nth, file, line, ...outcome, ms: Math.round(performance.now() - begin) })
+    writeFileSync(values.out, JSON.stringify({ commit, seed: values.again === undefined ? Number(values.seed) : undefined, count: wanted.length, faults: tried }, undefined, 2))
+    console.log(`${i + 1}/${wanted.length} ${outcome.result}: ${file}:${line} ${owner}, ${kind}: ${text.slice(0, 90)}${outcome.by === undefined ? '' : ` | ${outcome.by.slice(0, 120)}`}`)
+  }
+  console.log(summary(tried))
+}
+
+if (values.help) console.log(USAGE)
+else await main()

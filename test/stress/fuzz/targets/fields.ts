@@ -1,0 +1,88 @@
+// One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way to say a thing.
+
+import { FieldReader } from '../../../../src/rpc/wire/field-reader.js'
+import { FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { mutated } from '../mutate.js'
+import { VIOLATION, must, tried } from '../target.js'
+import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
+import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
+import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
+import type { FrameBody } from '../../../../src/rpc/messages/message.js'
+import type { Target } from '../target.js'
+
+/** Reads a frame, and returns what writes it. */
+type Way = (frame: Buffer, id: number) => ((frames: FrameWriter) => void) | undefined
+
+const bare = (type: typeof FrameType.cancel | typeof FrameType.miss): [number, Way] => [type, (frame, id) => {
+  readBare(frame)
+  return frames => { frames.frame(type, id) }
+}]
+const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [content.type, (frame, id) => {
+  const value = readFrame(content, frame)
+  return isOpen ? undefined : frames => { writeFrame(frames, id, content, value) }
+}]
+
+const WAYS: ReadonlyArray<readonly [number, Way]> = [
+  [FrameType.get, (frame, id) => {
+    const { ask, group, keys } = readGet(frame)
+    // version 0.1 has several codes for this
+    return ask === 'moved' ? undefined : frames => { frames.get(id, ask, group, keys) }
+  }],
+  bare(FrameType.cancel),
+  bare(FrameType.miss),
+  // what stands behind a second line is not read
+  [FrameType.trace, frame => { readTrace(frame); return undefined }],
+  [FrameType.value, (frame, id) => {
+    const value = readValue(frame)
+    // the last release names no format where a value is only looked for, and that reads as ''
+    return value.format === '' ? undefined : frames => { frames.value(id, value) }
+  }],
+  [FrameType.failed, (frame, id) => {
+    const { status, message, details } = readFailure(frame)
+    return frames => { frames.failed(id, { status, message, details }) }
+  }],
+  way(DIGEST),
+  ...KINDS.map(({ message, isOpen }) => way(message, isOpen)),
+  // that something was done is said with one number, of which not all kinds read all
+  ...KINDS.filter(({ message }) => message.answer.type !== DIGEST.type).map(({ message, isOpen }) => way(message.answer, isOpen))
+]
+
+export const fields: Target<Uint8Array> = {
+  name: 'fields',
+  what: 'what reads the fields of each frame, and writing what was read',
+  weight: 36,
+  generate (random) {
+    const one = (): Uint8Array => bytesOf(frames => { (random.chance(0.6) ? writeRequest : writeAnswer)(frames, random) }).subarray(LENGTH_BYTES)
+    const bytes = one()
+    return random.chance(0.3) ? bytes : mutated(bytes, random, random.chance(0.3) ? one() : bytes)
+  },
+  run (bytes) {
+    const frame = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    // the frame reader passes nothing shorter on
+    if (frame.length < HEAD_BYTES) return 'refused'
+    // and two of those that it is not for
+    for (const byte of frame.subarray(-2)) tried(VIOLATION, () => (WAYS[byte % WAYS.length] as typeof WAYS[number])[1](frame, 0))
+    tried(VIOLATION, () => { fieldsOf(frame) })
+    const reads = WAYS.filter(([type]) => type === typeOf(frame)).map(([, own]) => tried(VIOLATION, () => own(frame, idOf(frame)))).filter(read => read !== undefined)
+    if (reads.length === 0) return 'refused'
+    for (const { value } of reads) {
+      if (value === undefined) continue
+      const again = Buffer.from(bytesOf(value)).subarray(LENGTH_BYTES)
+      must(again.equals(frame), `what was read is written as ${again.toString('hex')}`)
+    }
+    return 'accepted'
+  }
+}
+
+/** Every kind of field, one after the other, to the end. */
+function fieldsOf (frame: Buffer): void {
+  const fields = new FieldReader(frame, 0)
+  for (;;) {
+    fields.u8()
+    fields.shortText()
+    fields.u16()
+    fields.text()
+    fields.u32()
+    fields.f64()
+  }
+}

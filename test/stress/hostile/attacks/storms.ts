@@ -1,0 +1,27 @@
+// Small requests that cost the victim more than the attacker: cancellations, catch-ups, probes of others, pings.
+
+import { FrameType } from '../../../../src/rpc/wire/frames.js'
+import { MIB, bytesOf, floodStream } from '../frames.js'
+import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
+import { PING, PROBE } from '../../../../src/rpc/messages/cluster.js'
+import { writeFrame } from '../../../../src/rpc/messages/message.js'
+import type { Attack } from '../attack.js'
+import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
+
+const storm = (name: string, batch: number, write: (frames: FrameWriter, id: number) => void): Attack => ({
+  name,
+  mayHold: { bytes: 128 * MIB, because: 'MAX_OUTBOX_BYTES' },
+  ms: 3_000,
+  run: target => floodStream(target, round => bytesOf(frames => {
+    for (let i = 0; i < batch; i++) write(frames, (round * batch + i) >>> 0)
+  }))
+})
+
+const honestOne = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'
+
+export const storms: Attack[] = [
+  storm('a storm of CANCELs', 2_000, (frames, id) => { frames.frame(FrameType.cancel, id) }),
+  storm('catch-ups without end', 64, (frames, id) => { writeFrame(frames, id, CATCH_UP, 0xffffffff) }),
+  storm('probes without end', 64, (frames, id) => { frames.frame(PROBE.type, id, Buffer.from(honestOne)) }),
+  storm('pings without end', 1_000, (frames, id) => { writeFrame(frames, id, PING, undefined) })
+]
