@@ -83,7 +83,7 @@ export class HandOver {
   }
 
   /** The replacement has lost the values that it was sent, or does not take this member's keys. */
-  forgetReplacement (id: string): void {
+  unmarkSent (id: string): void {
     if (id === this.#replacement) for (const { memory } of this.#context.groups()) memory.clearSent()
   }
 

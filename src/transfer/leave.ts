@@ -34,7 +34,7 @@ export async function handOver (
     await transfers.handOver.toReplacement(replacement, { ...limits, timeout: REPLACEMENT_SHARE * limits.timeout })
   }
   const successor = await succession.handOn(replacement)
-  if (replacement !== undefined && successor === undefined) transfers.handOver.forgetReplacement(replacement)
+  if (replacement !== undefined && successor === undefined) transfers.handOver.unmarkSent(replacement)
   if (limits.timeout === 0 || !transfers.handOver.hasWork) return
   await within(clock, LEAVE_TIMEOUT, membership.announceWithdrawal(), () => {})
   membership.applyToRing()

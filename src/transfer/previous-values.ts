@@ -281,11 +281,8 @@ export class PreviousValues {
     this.hasAnswered = true
     const missing = [...keys.keys()].filter(index => {
       const key = keys[index] as string
-      const lease = memory.describe(key, now, 'forOwner')?.lease
-      // 1. the key goes to B; 2. B removes it, and cannot notify this member; 3. C owns it, and asks here
-      const isForOwner =
-        ask !== 'second' && !(lease instanceof MovingLease && lease.peer !== peer && lease.isBroken(now))
-      return memory.serve(key, now, request, index, format, isForOwner ? 'forOwner' : 'fresh') === undefined
+      const want = ask !== 'second' && this.#mayHandTo(peer, key, now) ? 'forOwner' : 'fresh'
+      return memory.serve(key, now, request, index, format, want) === undefined
     })
     if (missing.length === 0) return
     const held = await this.#held(missing.map(index => keys[index] as string), false)
@@ -294,6 +291,15 @@ export class PreviousValues {
       const entry = held[i] ?? memory.peek(keys[index] as string, this.#context.clock.now(), 'owned')
       request.answer(index, entry && { ...entry, format, mayKeep: false, isPopular: false })
     }
+  }
+
+  /**
+   * Whether a new owner may have a value whatever its lease: that member checks its own removals. But 1. the key goes
+   * to B; 2. B removes it, and cannot notify this member; 3. C owns it, and asks here.
+   */
+  #mayHandTo (owner: string, key: string, now: number): boolean {
+    const lease = this.#group.memory.describe(key, now, 'forOwner')?.lease
+    return !(lease instanceof MovingLease) || lease.peer === owner || !lease.isBroken(now)
   }
 
   /**

@@ -52,7 +52,7 @@ export class Transfers {
     this.#receiver = new Receiver(context, this.#leases)
     this.#sender = new Sender(context, id => {
       this.#replication.onReplicasLost(id)
-      this.handOver.forgetReplacement(id)
+      this.handOver.unmarkSent(id)
     })
     this.#replication = new Replication(context, this.#sender)
     this.handOver = new HandOver(context, this.#sender, onProgress)

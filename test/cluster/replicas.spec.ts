@@ -30,13 +30,13 @@ describe('with copies: 2', () => {
     return `value of ${key}`
   }
 
-  /** Waits until each value has its second copy. */
+  /** Waits until each value has its replica. */
   async function copied (): Promise<void> {
     const sum = (name: 'items' | 'secondItems'): number => cluster.live.reduce((sum, i) => sum + (groups[i]?.stats()[name] ?? 0), 0)
     await until(() => sum('secondItems') === KEYS.length && sum('items') === KEYS.length, { what: 'a second copy of each value' })
   }
 
-  it('a zone has its second copies in another one, whether an option or the environment names it', async () => {
+  it('a zone has its replicas in another one, whether an option or the environment names it', async () => {
     process.env.GROUPCACHE_ZONE = 'here'
     const nodes = await startCluster(2).finally(() => { delete process.env.GROUPCACHE_ZONE })
     nodes.push(await startNode({ name: 'far', zone: 'there', discovery: [bootstrap(nodes.map(addressOf))] }))
@@ -93,7 +93,7 @@ describe('with copies: 2', () => {
     expect(await groups[2]?.get(key)).to.equal('new')
   })
 
-  it('what was removed, by its key or its tag or with its group, has no second copy, and a ttl is that of the value', async () => {
+  it('what was removed, by its key or its tag or with its group, has no replica, and a ttl is that of the value', async () => {
     await start({ load: (key, { setTags, setTtl }) => { setTags([key.slice(-1)]); if (key.endsWith('3')) setTtl(60_000); return load(key) } })
     await groups[0]?.getMany(KEYS)
     await copied()
@@ -110,7 +110,7 @@ describe('with copies: 2', () => {
     expect(groups[0]?.stats().secondItems).to.equal(0)
   })
 
-  it('second copies make way for all that is not one', async () => {
+  it('replicas make way for all that is not one', async () => {
     await start({ load: key => load(key).padEnd(1_000), maxBytes: 190_000, hot: false })
     await groups[0]?.getMany(KEYS)
     await until(() => groups.every(group => group.stats().secondBytes > 0), { what: 'second copies' })

@@ -1,4 +1,4 @@
-// Five real processes with second copies, under a load in Zipf's distribution: some are killed and replaced, one after the other, and neither readers nor the
+// Five real processes with replicas, under a load in Zipf's distribution: some are killed and replaced, one after the other, and neither readers nor the
 // origin notice, nor is anything lost that was set. KILLS makes it longer.
 
 import { expect } from 'chai'

@@ -1,4 +1,4 @@
-// In virtual time: three machines of four processes each, with second copies and callers everywhere. One machine dies whole, and next to nothing that its processes had is loaded again.
+// In virtual time: three machines of four processes each, with replicas and callers everywhere. One machine dies whole, and next to nothing that its processes had is loaded again.
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
@@ -9,7 +9,7 @@ const SEEDS = 1
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)
 /** Until all know of each other. */
 const SETTLED = 10_000
-/** Until each value has a second copy. */
+/** Until each value has a replica. */
 const COPIED = 3_000
 /** Until all know who has died, and all values have new owners. */
 const FOUND_OUT = 8_000
@@ -60,7 +60,7 @@ const THREE_MACHINES = Array.from({ length: 12 }, (_, i) => ({ machine: `m${i % 
 /** Two machines in each. */
 const THREE_ZONES = Array.from({ length: 12 }, (_, i) => ({ machine: `m${i % 6}`, zone: `z${i % 3}` }))
 
-describe('with second copies, all that a place had', function () {
+describe('with replicas, all that a machine or zone had', function () {
   // time is virtual, and what the processor takes for it depends on who else needs it
   this.timeout(600_000)
   for (const [what, places] of [['machine', THREE_MACHINES], ['zone', THREE_ZONES]] as const) {

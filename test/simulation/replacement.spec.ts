@@ -1,7 +1,7 @@
 // In virtual time: a process that starts before another one stops takes over what that one had, and nothing else moves.
 
 import { expect } from 'chai'
-import { TAKE_OVER_WINDOW } from '../../src/util/constants.js'
+import { MAX_STANDSTILL, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -51,6 +51,22 @@ describe('a process that starts', () => {
     expect([missing(), fresh.group.stats().gets]).to.deep.equal([[], 0])
     await cluster.done(other.group.removeMany(KEYS))
     expect(missing()).to.deep.equal(KEYS)
+  })
+
+  it('gets all values though every process freezes for a while during the hand-over', async () => {
+    for (const ms of [2, 6, 10]) {
+      const { cluster, old, fresh } = await start(9, A_WHILE)
+      const loads = cluster.origin.loads.length
+      const leaving = (old[0] as SimNode).leave()
+      await cluster.run(ms)
+      for (const node of [...old, fresh]) node.freeze()
+      await cluster.run(MAX_STANDSTILL + 200)
+      for (const node of [...old, fresh]) node.thaw('as it came')
+      await cluster.done(leaving)
+      await cluster.run(SETTLED)
+      await cluster.done(fresh.group.getMany(KEYS))
+      expect(cluster.origin.loads.length - loads, `after ${ms} ms`).to.equal(0)
+    }
   })
 
   it('has a position of its own at once next to others that have just started, and after a while where nobody stops', async () => {

@@ -18,7 +18,7 @@ export interface PeersSeenInit {
 /**
  * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another
  * folder, and ends; 2. the next one here is alone for a moment, and stops; 3. the other one removes a value, and stops;
- * 4. a third one starts here, and nobody tells it.
+ * 4. a third one starts here, and nobody notifies it.
  */
 const STRANGERS = 'strangers'
 
