@@ -8,6 +8,7 @@
 // The package has no options for that. So this file parses incoming packets itself, and replaces a method and a
 // listener. It leaves these two alone if they are not as expected.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { MAX_PACKET_PARTS } from '../util/constants.js'
 import { warnUnpatched } from './internals.js'
 import type { MulticastDNS } from 'multicast-dns'
@@ -53,6 +54,29 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
     const timer = setInterval(guarded, UPDATE_INTERVAL).unref()
     socket.once('close', () => { clearInterval(timer) })
   })
+}
+
+/**
+ * Returns the UDP sockets that `work` creates and does not expose. Node announces each on a diagnostics channel. Each
+ * socket is bound for this process alone: workers of node:cluster would share it, and each packet would reach only one
+ * worker.
+ */
+export function socketsMadeBy (work: () => void): Socket[] {
+  const sockets: Socket[] = []
+  const onSocket = (message: unknown): void => {
+    const { socket } = message as { socket: Socket }
+    const bind = socket.bind.bind(socket)
+    socket.bind = ((port: number, address?: string, onBound?: () => void) =>
+      bind({ port, address, exclusive: true }, onBound)) as Socket['bind']
+    sockets.push(socket)
+  }
+  subscribe('udp.socket', onSocket)
+  try {
+    work()
+  } finally {
+    unsubscribe('udp.socket', onSocket)
+  }
+  return sockets
 }
 
 function attempt (mdns: MulticastDNS, work: () => void): void {

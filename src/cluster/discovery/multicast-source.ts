@@ -1,19 +1,21 @@
-// Queries and answers by multicast DNS, on the loopback interface or on the local network. On the network, answers have
-// the format of libp2p's mDNS discovery, and go out over IPv4 and on each interface with IPv6: a network, or some of
-// its hosts, may lack either.
+// Queries and answers by multicast DNS, on the loopback interface or on the local network. On the network, libp2p's mDNS
+// discovery does the search over IPv4. This file adds the same on each interface with IPv6: a network, or some of its
+// hosts, may lack either.
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { createHash } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../../transport/ip-ranges.js'
-import { limitMulticast } from '../../transport/multicast-packets.js'
+import { limitMulticast, socketsMadeBy } from '../../transport/multicast-packets.js'
 import { MAX_ADDRESSES } from '../../util/constants.js'
 import { Timers } from '../../util/timers.js'
 import { FoundPeers } from './found-peers.js'
 import type { DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
 import type { Packet } from '../../transport/multicast-packets.js'
 import type { Clock } from '../../util/clock.js'
+import type { libp2pMdns } from './multicast-dns.js'
+import type { Startable } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type createMdns from 'multicast-dns'
 
@@ -34,6 +36,12 @@ interface MulticastSocket {
   close: () => Promise<void>
 }
 
+/** libp2p types its module only as a discovery, because it starts and stops the module itself. */
+type MdnsModule = ReturnType<ReturnType<typeof libp2pMdns>> & Startable & {
+  mdns?: createMdns.MulticastDNS
+  _queryInterval?: NodeJS.Timeout
+}
+
 export class MulticastSource implements DiscoverySource {
   readonly #context: DiscoveryContext
   /** Only on the loopback interface. */
@@ -43,7 +51,6 @@ export class MulticastSource implements DiscoverySource {
   readonly #timers: Timers
   readonly #peers: FoundPeers
   readonly #answer: () => void
-  /** IPv4 first. */
   #sockets: MulticastSocket[] = []
   /** A query was heard since this node's last turn, possibly its own. */
   #isAsked = false
@@ -62,7 +69,7 @@ export class MulticastSource implements DiscoverySource {
   }
 
   async start (): Promise<void> {
-    const { multicastDns } = await import('./multicast-dns.js')
+    const { libp2pMdns, multicastDns } = await import('./multicast-dns.js')
     if (this.#isStopped) return
     if (this.#isLocal) {
       this.#sockets = [this.#open(multicastDns, { interface: '127.0.0.1' })]
@@ -73,10 +80,12 @@ export class MulticastSource implements DiscoverySource {
     }
     const onIPv6 = interfacesWithIPv6()
       .map(zone => this.#open(multicastDns, { type: 'udp6', ip: IPV6_GROUP, interface: `::%${zone}` }))
-    this.#sockets = [this.#open(multicastDns, {}), ...onIPv6]
-    this.#query()
-    this.#timers.after(IPV6_REPEAT, () => { this.#query(onIPv6) })
-    this.#timers.every(this.#interval, () => { this.#query() })
+    this.#sockets = [...onIPv6]
+    const query = (): void => { this.#query(onIPv6) }
+    query()
+    this.#timers.after(IPV6_REPEAT, query)
+    this.#timers.every(this.#interval, query)
+    await this.#startModule(libp2pMdns)
   }
 
   async stop (): Promise<void> {
@@ -86,17 +95,40 @@ export class MulticastSource implements DiscoverySource {
     await Promise.all(this.#sockets.splice(0).map(({ close }) => close()))
   }
 
+  /** Starts libp2p's discovery, which queries by itself. */
+  async #startModule (create: typeof libp2pMdns): Promise<void> {
+    const { peerId, components: { logger, addressManager } } = this.#context
+    // `broadcast` announces only private addresses, so nobody would be found on a network with public ones
+    const init = { serviceTag: this.#tag, interval: this.#interval, peerName: peerId.toString(), broadcast: false }
+    const module = create(init)({ logger, addressManager }) as MdnsModule
+    module.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
+      this.#peers.found(multiaddrs.map(address => address.encapsulate(`/p2p/${id.toString()}`)))
+    })
+    let started: unknown
+    const [socket] = socketsMadeBy(() => { started = module.start() })
+    const mdns = module.mdns?.on('query', this.#onQuery)
+    if (mdns !== undefined && socket !== undefined) limitMulticast(mdns, socket)
+    module._queryInterval?.unref()
+    this.#sockets.push({
+      send: packet => { mdns?.respond(packet as createMdns.ResponseOutgoingPacket) },
+      close: async () => { await module.stop() }
+    })
+    await started
+  }
+
+  readonly #onQuery = ({ questions }: Packet): void => {
+    if (!questions.some(({ name }) => name === this.#tag)) return
+    this.#isAsked = true
+    this.#answer()
+  }
+
   #open (multicastDns: typeof createMdns, options: createMdns.Options): MulticastSocket {
     const { log, peerId } = this.#context
-    const { type = 'udp4', interface: where = 'IPv4' } = options
+    const { type = 'udp4', interface: where } = options
     const socket = createSocket({ type, reuseAddr: true, ipv6Only: type === 'udp6' })
     const mdns = multicastDns({ ...options, bind: false, socket })
     limitMulticast(mdns, socket)
-    mdns.on('query', ({ questions }: Packet) => {
-      if (!questions.some(({ name }) => name === this.#tag)) return
-      this.#isAsked = true
-      this.#answer()
-    })
+    mdns.on('query', this.#onQuery)
     mdns.on('response', (packet: Packet) => {
       const found = addressesIn(packet, this.#tag, this.#isLocal)
       // a node hears its own answer, too

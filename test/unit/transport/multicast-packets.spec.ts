@@ -4,7 +4,7 @@ import multicastDns from 'multicast-dns'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import os from 'node:os'
-import { limitMulticast } from '../../../src/transport/multicast-packets.js'
+import { limitMulticast, socketsMadeBy } from '../../../src/transport/multicast-packets.js'
 import { endlessRecord } from '../../support/multicast-packets.js'
 import type { Socket } from 'node:dgram'
 import type { MulticastDNS } from 'multicast-dns'
@@ -61,5 +61,11 @@ describe('what a socket of multicast-dns hears', () => {
       os.networkInterfaces = networkInterfaces
     }
     expect(heard).to.deep.equal(['no file descriptor'])
+  })
+
+  it('can be looked at where somebody else makes the socket', () => {
+    let made: Socket | undefined
+    expect(socketsMadeBy(() => { made = createSocket('udp4') })).to.deep.equal([made])
+    made?.close()
   })
 })
