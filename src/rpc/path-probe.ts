@@ -1,4 +1,4 @@
-// Rekeys a connection on which nothing arrives, although the member is healthy: a firewall has forgotten it, or the
+// Replaces a connection on which nothing arrives, although the member is healthy: a firewall has forgotten it, or the
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
 // 1. Reconnect. A member has been silent for a second: this node opens a new connection. If the member answers on

@@ -63,7 +63,7 @@ function withOwnDecoder (secured: SecuredConnection): SecuredConnection {
 }
 
 /**
- * Rekeys Noise's decoder by {@link NoiseMessages}, for which Noise has no option.
+ * Replaces Noise's decoder by {@link NoiseMessages}, for which Noise has no option.
  * @returns whether the internals of `@libp2p/noise` 17 are as expected, so that the decoder was replaced
  */
 export function replaceDecoder (connection: MessageStream): boolean {

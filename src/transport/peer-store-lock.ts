@@ -7,7 +7,7 @@ import type { PeerStore } from '@libp2p/interface'
 /** What is relied on of `@libp2p/peer-store` 12. Each method resolves with the function that releases the lock. */
 type Locks = Record<'getReadLock' | 'getWriteLock', () => Promise<() => void>>
 
-/** Rekeys the locks by one that needs no timer. The store must be in memory, where no operation waits for I/O. */
+/** Replaces the locks by one that needs no timer. The store must be in memory, where no operation waits for I/O. */
 export function lockWithoutTimers (peerStore: PeerStore): void {
   const { store } = peerStore as { store?: Partial<Locks> }
   if (store?.getReadLock === undefined || store.getWriteLock === undefined) {
