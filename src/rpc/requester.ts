@@ -1,11 +1,12 @@
 // The asking end of a stream: many requests in flight, told apart by id.
 
-import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../util/constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../api/errors.js'
 import { Call } from './call.js'
 import { Contact } from './contact.js'
 import { FrameReader } from './wire/frame-reader.js'
 import { FrameType, maxTagsOn, readFailure } from './wire/frames.js'
+import { PendingGet } from './pending-get.js'
 import { INDEX_BITS, notOpen } from './pending-request.js'
 import { Outbox } from './outbox.js'
 import { PING } from './messages/cluster.js'
@@ -68,6 +69,11 @@ export class Requester implements Watched {
   /** The open requests, by the high bits of their ids. Not a Map, whose deleted entries would burden the collector. */
   readonly #slots: Array<PendingRequest | undefined> = []
   readonly #freeSlots: number[] = []
+  /**
+   * GETs that wait until the peer has answered enough keys. It refuses keys beyond its quota, and a member of version
+   * 0.1 cuts off a peer that keeps sending them. Refusing them here would fail a burst of lists that are all in memory.
+   */
+  readonly #queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
   readonly #answered: PendingRequest[] = []
   /** The most requests that were open when data arrived, since the watchdog's last check. */
@@ -98,29 +104,43 @@ export class Requester implements Watched {
     return this.#lastPing?.left === 1
   }
 
-  /** Sends a request, or rejects it. */
+  get #openRequests (): number {
+    return this.#slots.length - this.#freeSlots.length
+  }
+
+  /** Sends a request, now or when its keys fit, or rejects it. */
   send (request: PendingRequest): void {
     const { kind, left } = request
-    // all its keys were cancelled while it waited for the stream
-    if (left === 0) return
     if (this.#watchdog.isOverdue(request.waits)) {
       request.reject(this.#silent())
       return
     }
-    const now = request.sentAt = this.#settings.clock.now()
-    const { pending } = this
-    if (pending > 0 && this.contact.isLost(now)) this.close(lostTouch(pending))
+    const now = this.#settings.clock.now()
+    if (this.pending > 0 && this.contact.isLost(now)) this.close(lostContact(this.pending))
+    const requests = this.#openRequests + this.#queue.length
+    const { waiting } = this.#outbox
+    const isUrgent = kind.isUrgent === true
+    const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
+    if (this.#closedWith !== undefined) this.#reject(request, this.#closedWith)
+    else if (requests >= max || left > max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
+      this.#reject(request, new OverloadedError(`${requests} requests and ${waiting} bytes wait for one peer`))
+    } else if (request instanceof PendingGet && (this.#queue.length > 0 || !this.#fits(request))) {
+      this.#queue.push(request)
+    } else this.#write(request, now)
+  }
+
+  #fits (request: PendingRequest | undefined): boolean {
+    return request !== undefined && this.pending + request.left <= MAX_SERVED_REQUESTS
+  }
+
+  #write (request: PendingRequest, now: number): void {
+    const { kind, left } = request
+    // all its keys were cancelled while it waited
+    if (left === 0) return
     const slot = this.#freeSlots.at(-1) ?? this.#slots.length
     request.id = slot * 2 ** INDEX_BITS
+    request.sentAt = now
     try {
-      if (this.#closedWith !== undefined) throw this.#closedWith
-      const { waiting } = this.#outbox
-      const isUrgent = kind.isUrgent === true
-      const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
-      const open = this.#slots.length - this.#freeSlots.length
-      if (open >= max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
-        throw new OverloadedError(`${open} requests and ${waiting} bytes wait for one peer`)
-      }
       request.write(this.#outbox, this.maxTags)
     } catch (err) {
       this.#reject(request, err as Error)
@@ -128,7 +148,7 @@ export class Requester implements Watched {
     }
     if (kind === PING) this.#lastPing = request
     else this.#usedAt = now
-    if (pending === 0) {
+    if (this.pending === 0) {
       this.#watchdog.quietSince = now
       this.contact.begin(now)
     }
@@ -163,17 +183,17 @@ export class Requester implements Watched {
     // before the rejections below: their callers ask again, and must not find this stream
     this.#init.onClose(err)
     this.pending = this.#freeSlots.length = 0
-    for (const request of this.#slots.splice(0)) {
+    for (const request of [...this.#slots.splice(0), ...this.#queue.splice(0)]) {
       if (request !== undefined && request.left > 0) this.#reject(request, err)
     }
   }
 
   onCheck (): void {
-    this.#usual = this.#slots.length - this.#freeSlots.length
+    this.#usual = this.#openRequests
   }
 
   onSilence (): void {
-    for (const request of [...this.#slots]) {
+    for (const request of [...this.#slots, ...this.#queue]) {
       if (request !== undefined && this.#watchdog.isOverdue(request.waits)) request.fail(this.#silent())
     }
     this.#init.onSilence?.()
@@ -190,10 +210,10 @@ export class Requester implements Watched {
 
   readonly onData = (data: BytesOrList): void => {
     const now = this.#watchdog.quietSince = this.#settings.clock.now()
-    this.#usual = Math.max(this.#usual, this.#slots.length - this.#freeSlots.length)
+    this.#usual = Math.max(this.#usual, this.#openRequests)
     const reader = this.#reader
     try {
-      if (this.pending > 0 && this.contact.isLost(now)) throw lostTouch(this.pending)
+      if (this.pending > 0 && this.contact.isLost(now)) throw lostContact(this.pending)
       reader.add(data)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
         const answer = frame[0] === FrameType.failed
@@ -205,6 +225,7 @@ export class Requester implements Watched {
       this.close(err as Error)
     }
     for (const request of this.#answered.splice(0)) request.flush()
+    while (this.#fits(this.#queue[0])) this.#write(this.#queue.shift() as PendingGet, now)
   }
 
   #onAnswer (id: number, answer: Buffer | Failure): void {
@@ -228,6 +249,6 @@ export class Requester implements Watched {
   }
 }
 
-function lostTouch (count: number): ConnectionLostError {
+function lostContact (count: number): ConnectionLostError {
   return new ConnectionLostError(`lost contact with the peer for ${LEASE} ms with ${count} requests open`)
 }

@@ -1,8 +1,10 @@
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/api/errors.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
+import { PendingGet } from '../../../src/rpc/pending-get.js'
+import { Cancellation } from '../../../src/util/abort-signal.js'
 import { plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
@@ -11,6 +13,7 @@ import { rejection } from '../../support/thrown.js'
 import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
+import type { AskingEnd } from '../../support/asking-end.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 import type { Requester } from '../../../src/rpc/requester.js'
@@ -228,6 +231,41 @@ describe('the asking end of a stream', () => {
       stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
       void getOn(requester, 'g', 'k', 'get')
       expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
+    })
+
+    describe('with as many keys open as the peer works on', () => {
+      function startFull (): AskingEnd {
+        const end = start(10_000, undefined, true)
+        const keys = new Array<string>(MAX_SERVED_REQUESTS).fill('k')
+        end.requester.send(new PendingGet('peer', 'g', keys, 'get', { answered: () => {}, failed: () => {}, flush: () => {} }))
+        return end
+      }
+
+      it('sends further gets as answers come, except cancelled ones, and other requests at once', async () => {
+        const { stream, requester } = startFull()
+        const caller = new Cancellation()
+        const cancelled = rejection(getOn(requester, 'g', 'cancelled', 'get', caller))
+        for (const key of ['first', 'second']) void getOn(requester, 'g', key)
+        caller.abort(new Error('not wanted'))
+        await cancelled
+        void requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' })
+        await settled()
+        const sent = stream.frames.length
+        expect(stream.frames.at(-1)?.type).to.equal(REMOVE.type)
+        stream.receive(written(frames => { for (const id of [0, 1]) frames.frame(FrameType.miss, id) }))
+        await settled()
+        expect([stream.frames.length - sent, requester.pending]).to.deep.equal([1, MAX_SERVED_REQUESTS])
+      })
+
+      it('fails a get that waits when the peer is silent, or the stream ends', async () => {
+        const { clock, requester } = startFull()
+        const brief = rejection(getOn(requester, 'g', 'k', 'get', undefined, 'briefly'))
+        const patient = rejection(getOn(requester, 'g', 'k'))
+        await clock.advance(1_500)
+        expect(await brief).to.have.property('name', 'PeerUnreachableError')
+        requester.close(new ConnectionLostError('it has ended'))
+        expect(await patient).to.be.instanceOf(ConnectionLostError)
+      })
     })
 
     it('pings, probes, has forgotten and asks what it missed although as many requests wait as may', async () => {
