@@ -132,6 +132,12 @@ export class RemovalLog {
     return Number.isNaN(digest) ? undefined : digest
   }
 
+  /** Returns a test for the removals that this member first hears of from now on. */
+  fromNow (): (ticket: Ticket) => boolean {
+    const { last } = this.#byTicket
+    return ticket => this.#byTicket.find(ticket) > last
+  }
+
   /** Whether a removal was logged before another one. One that is not in the log counts as the oldest. */
   isBefore (ticket: Ticket, other: Ticket): boolean {
     return this.#byTicket.find(ticket) < this.#byTicket.find(other)

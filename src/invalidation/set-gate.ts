@@ -43,8 +43,8 @@ export class SetGate {
    * hears of meanwhile may be later than the set.
    *
    * A member that has just joined catches up first. Otherwise: 1. a key is removed; 2. this member joins, and stores a
-   * new value; 3. it hears of step 1, and drops that value. Here only a removal that reaches this member directly while
-   * the set waits counts as later.
+   * new value; 3. it hears of step 1, and drops that value. Here only a removal that first reaches this member, and
+   * directly, while the set waits counts as later.
    */
   #admit<T> ({ ticket, newValue, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
     const since = this.#clock.now()
@@ -52,12 +52,11 @@ export class SetGate {
     const waiting = isOpen ? this.#catchUp.joining() : this.#fence.resync()
     if (waiting === undefined) return store()
     const removals = this.#removals
-    const { position } = removals
+    const isNew = removals.fromNow()
     const { drops } = this.#catchUp
     return waiting.then<T | number>(() => {
-      const meanwhile = new Set(removals.ticketsSince(since, position))
       const isEarlier = (other: Ticket): boolean =>
-        isOpen && !(meanwhile.has(other) && removals.partOf(other) === Part.invalidated)
+        isOpen && !(isNew(other) && removals.partOf(other) === Part.invalidated)
       const { group, key, tags } = newValue
       return drops === this.#catchUp.drops && removals.isCurrent(group, key, tags, since, { has: isEarlier })
         ? store()

@@ -87,6 +87,21 @@ describe('values that were written a moment before the ring changes', () => {
 })
 
 describe('values that are set while the ring changes', () => {
+  it('stay at a member that has just joined, though it hears of older removals of their keys afterwards', async () => {
+    for (const ms of [0, 1, 3]) {
+      const deploy = new Deploy(1 + ms)
+      const { cluster, cluster: { nodes: [, , , newcomer] } } = deploy
+      await cluster.run(SETTLED)
+      await deploy.write()
+      cluster.start(newcomer)
+      await cluster.run(SETTLED, () => newcomer.core.view.size > 1)
+      await cluster.run(ms)
+      await cluster.done(Promise.all(KEYS.map(key => deploy.set(newcomer, key))))
+      await cluster.run(SETTLED)
+      expect(await deploy.lost(), `after ${ms} ms`).to.deep.equal([])
+    }
+  })
+
   for (const isUnnamed of [true, false]) {
     it(`are all there after a deploy of ${isUnnamed ? 'replacements' : 'named members'} at 500 sets a second`, async () => {
       const deploy = new Deploy(1, isUnnamed)
