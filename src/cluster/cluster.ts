@@ -180,7 +180,7 @@ export class Cluster {
       dialler,
       registrar: components.registrar,
       records: () => this.#membership.records(),
-      beforeTelling: peer => this.core.succession.meet(peer.toString()),
+      beforeSending: peer => this.core.succession.meet(peer.toString()),
       onRecords: (peer, records) => {
         if (this.#refusalOf(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)
       },

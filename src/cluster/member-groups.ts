@@ -4,7 +4,7 @@ import { decodeGroups, tagOf } from './group-terms.js'
 import type { GroupTerms } from '../read/peers.js'
 
 /**
- * What this node assumes of a member's group, beside its announcement.
+ * What this node assumes of a member's group, in addition to its announcement.
  * - 'expected': the member was there when this node began the group, and as a rule all processes begin a group at the
  *   same time. That ends when the member announces or denies the group.
  * - 'denied': it said that it lacks the group. This counts only while it announces no groups.

@@ -30,7 +30,7 @@ import type { CacheGroup } from '../read/cache-group.js'
  * The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone"
  * before its patience ends (cluster/membership/reachability.ts), or it waits for a lease.
  */
-const FORMER_PATIENCE = 200
+const FORMER_MEMBER_TIMEOUT = 200
 
 export interface RingCoreInit extends RosterInit {
   clock: Clock
@@ -104,7 +104,7 @@ export class RingCore {
       candidates: () => init.membership().candidates ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
-      hasOldMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
+      hasLegacyMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
       ownedLately: (keys, group) => this.transfers.ownedLately(keys, group),
       clock,
       random,
@@ -259,13 +259,13 @@ export class RingCore {
    * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and
    * starts again with its id and address; 2. the asker has heard of neither, and a firewall refuses it; 3. the asker
    * would take it for dead, and finish a removal without it. This node misses a process that takes longer than
-   * FORMER_PATIENCE to connect.
+   * FORMER_MEMBER_TIMEOUT to connect.
    */
   async #probe (id: string): Promise<Probed> {
     const { network: { dialler }, probeTimeout } = this.#init
     if (this.view.has(id)) return this.network.hears(id, probeTimeout)
     if (!this.network.hasMet(id) || this.roster.isExcluded(id)) return 'gone'
-    const heard = await this.network.hears(id, Math.min(probeTimeout, FORMER_PATIENCE))
+    const heard = await this.network.hears(id, Math.min(probeTimeout, FORMER_MEMBER_TIMEOUT))
     // a container's address vanishes with it, and refuses nothing
     return dialler.isConnected(this.network.peer(id).peerId) ? heard : 'gone'
   }

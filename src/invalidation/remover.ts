@@ -173,13 +173,13 @@ export class Remover {
 
   /** Removes a tag or a whole group: every member does the owner's part. */
   async #removeEverywhere (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
-    const { view, network, groups, hasOldMembers } = this.#ports
+    const { view, network, groups, hasLegacyMembers } = this.#ports
     const removeFrom = (group: string): Promise<void> => {
       const announced = { ticket: this.#newTicket(), removal: { ...removal, group } }
       return this.#atMembers(this.#task(group, isAbandoned, id => this.#askToRemove(id, 'forwarded', announced)))
     }
     await removeFrom(removal.group)
-    if (removal.group !== EVERY_GROUP || !hasOldMembers()) return
+    if (removal.group !== EVERY_GROUP || !hasLegacyMembers()) return
     // old members need a removal for each group, and only their figures have the names of their groups
     const names = new Set([EVERY_GROUP, ...groups.keys()])
     await this.#atMembers(this.#task(EVERY_GROUP, isAbandoned, async id => {

@@ -122,7 +122,7 @@ export class Network {
   /**
    * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A
    * peer that this node has given up for a while is pinged all the same: 1. several members cut it off, for a removal
-   * that it did not confirm; 2. it is healthy, and connected; 3. if none of them asked it, all would take it for
+   * that it did not acknowledge; 2. it is healthy, and connected; 3. if none of them asked it, all would take it for
    * silent, and the first word of its death would be believed.
    */
   ping (id: string, timeout: number): Promise<boolean> {

@@ -67,7 +67,7 @@ export class PendingGet extends PendingRequest {
     if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
   }
 
-  /** Nobody waits for a key any more: the peer is told so, and the receiver hears nothing more of it. */
+  /** Nobody waits for a key any more: the peer is notified, and the receiver hears nothing more of it. */
   cancel (index: number, reason: Error): void {
     if (this.#states[index] !== WANTED) return
     this.#error ??= reason

@@ -25,7 +25,7 @@ export interface TableExchangeInit {
   /**
    * Awaited before this node sends its table: what it says of itself may depend on whom it meets first. Never rejects.
    */
-  beforeTelling: (peer: PeerId) => Promise<void>
+  beforeSending: (peer: PeerId) => Promise<void>
   /** Takes in what a peer sent, its own record first. */
   onRecords: (peer: PeerId, records: MemberRecord[]) => void
   network: Pick<Network, 'peer'>
@@ -64,8 +64,8 @@ export class TableExchange {
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
     signal?.throwIfAborted()
-    const { dialler, protocol, beforeTelling } = this.#init
-    await beforeTelling(peer)
+    const { dialler, protocol, beforeSending } = this.#init
+    await beforeSending(peer)
     return untilAborted(signal, dialler.openStream(peer, protocol).then(stream => this.#swapOn(stream, peer)))
   }
 
@@ -97,12 +97,12 @@ export class TableExchange {
   }
 
   readonly #onStream: StreamHandler = async (stream, connection) => {
-    const { network, log, beforeTelling, onRecords } = this.#init
+    const { network, log, beforeSending, onRecords } = this.#init
     const peer = connection.remotePeer
     try {
       await abortOnFailure(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {
         const records = await readRecords(recordsOf(stream), peer)
-        await beforeTelling(peer)
+        await beforeSending(peer)
         onRecords(peer, records)
         await this.#sendRecords(stream)
       })

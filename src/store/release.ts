@@ -1,5 +1,5 @@
 // Frees the memory of a buffer at once. V8 counts spent buffers as heap growth, so a busy owner would otherwise run
-// full collections again and again, and write each new buffer to memory that is not in the processor's cache.
+// full collections again and again, and write each new buffer to memory that is not in the CPU's cache.
 
 import { MessageChannel } from 'node:worker_threads'
 

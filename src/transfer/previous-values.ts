@@ -186,7 +186,7 @@ export class PreviousValues {
 
   /**
    * Adds the values that a member has and that pass the check to `values`. If the check fails, the member may only have
-   * been slow to confirm a removal, so it is asked again after a probe.
+   * been slow to acknowledge a removal, so it is asked again after a probe.
    */
   async #take (
     id: string,

@@ -54,7 +54,7 @@ const ANSWER_TIMEOUT = 500
 /**
  * The most members without a position that are asked to take one: many may only send gets, and never take a position.
  */
-const MOST_ASKED = 32
+const MAX_ASKED = 32
 
 export class Succession {
   readonly #init: SuccessionInit
@@ -212,7 +212,7 @@ export class Succession {
     if (!isFlexible || !this.#hasPosition) return []
     return view.members
       .flatMap(({ weight, peerId }) => (weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []))
-      .slice(0, MOST_ASKED)
+      .slice(0, MAX_ASKED)
   }
 
   /** Asks the members one after the other, and returns the first that says yes. */

@@ -18,7 +18,7 @@ import type { Socket } from 'node:dgram'
 interface KnownMdns { update: () => void }
 
 /** RFC 6762 §11. */
-const MOST_HOPS = 255
+const MAX_HOPS = 255
 /** Milliseconds between two looks at the interfaces of the machine. */
 const UPDATE_INTERVAL = 5_000
 
@@ -48,7 +48,7 @@ export function limitMulticast (mdns: MulticastDNS, socket: Socket): void {
   const guarded = known.update = () => { attempt(mdns, update) }
   socket.off('listening', onListening as () => void)
   socket.on('listening', () => {
-    socket.setMulticastTTL(MOST_HOPS)
+    socket.setMulticastTTL(MAX_HOPS)
     socket.setMulticastLoopback(true)
     guarded()
     const timer = setInterval(guarded, UPDATE_INTERVAL).unref()

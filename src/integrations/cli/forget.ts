@@ -1,7 +1,7 @@
 // The command `forget`: empties the folder that keeps values across a restart of the whole cluster.
 
 import { plural } from '../http-server/page/format.js'
-import { forgetLeft } from '../internals.js'
+import { deleteSavedValues } from '../internals.js'
 import { CliError } from './cli-error.js'
 import { escaped } from './terminal.js'
 import type { Command } from './command.js'
@@ -13,7 +13,7 @@ export const forget: Command = {
   details: 'Run it before they start again. Running members keep what they have in memory: remove it there.',
   flags: { json: { help: 'print JSON' } },
   async run ({ args: [folder = ''], flags }, shell) {
-    const processes = await forgetLeft(folder).catch(({ code, message }: NodeJS.ErrnoException) => {
+    const processes = await deleteSavedValues(folder).catch(({ code, message }: NodeJS.ErrnoException) => {
       throw new CliError(`forget: ${message}`, code === 'ENOENT' || code === 'ENOTDIR' ? 2 : 1)
     })
     if (processes === undefined) {

@@ -19,7 +19,7 @@ import { askOrigin } from './origin/request.js'
 import { applicationGroup, createGroup, storeGroup } from './served-group.js'
 import type { Group } from '../../api/types/group.js'
 import type { ServerEnv, ServerState } from './context.js'
-import type { SideDoorSettings } from './options.js'
+import type { ServerSettings } from './options.js'
 
 export interface HttpApp {
   groups: ReadonlyMap<string, Group<Uint8Array>>
@@ -35,7 +35,7 @@ const lockGroups = new WeakMap<object, Group<unknown>>()
  * @param ask - sends requests to origins
  * @throws DuplicateGroupError when the member has a group of one of the names
  */
-export function createApp (settings: SideDoorSettings, ask = askOrigin): HttpApp {
+export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
   const { cache, metrics } = settings
   const internals = internalsOf(cache)
   // checks all names before creating any group, because a group cannot be dropped again. A store may already have

@@ -4,13 +4,13 @@ import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { Group } from '../../api/types/group.js'
 import type { HotKeys, MemberInternals } from '../internals.js'
-import type { SideDoorSettings } from './options.js'
+import type { ServerSettings } from './options.js'
 import type { ServedGroup } from './served-group.js'
 
 export interface ServerEnv { Bindings: HttpBindings }
 export type RequestContext = Context<ServerEnv>
 
-export interface ServerState extends SideDoorSettings {
+export interface ServerState extends ServerSettings {
   internals: MemberInternals
   served: ReadonlyMap<string, ServedGroup>
   /** A group that stores nothing. Its claims are cluster-wide locks, which serialise conditional changes of a key. */

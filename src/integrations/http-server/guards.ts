@@ -9,7 +9,7 @@ import { isOwnHost } from './options.js'
 import { RateLimit } from './rate-limit.js'
 import type { MiddlewareHandler } from 'hono'
 import type { RequestContext, ServerEnv } from './context.js'
-import type { SideDoorSettings } from './options.js'
+import type { ServerSettings } from './options.js'
 
 /** How many wrong tokens one address may send per second. */
 const WRONG_TOKENS = 10
@@ -21,7 +21,7 @@ const LINKED_PATHS = ['/', '/manual']
 const READS = /^\/v1\/[^/]+:getMany$/
 
 /** Returns a middleware that throws an HttpError for each request that is refused. */
-export function guard (settings: SideDoorSettings): MiddlewareHandler<ServerEnv> {
+export function guard (settings: ServerSettings): MiddlewareHandler<ServerEnv> {
   const requests = new RateLimit(settings.rateLimit)
   const wrongTokens = new RateLimit(WRONG_TOKENS)
   const limitBody = bodyLimit({
@@ -63,7 +63,7 @@ function checkPath (c: RequestContext): void {
  * Guards against DNS rebinding: another site may point its own name to this address. A request for an IP address, as
  * probes send it, names no site.
  */
-function checkHost (c: RequestContext, settings: SideDoorSettings): void {
+function checkHost (c: RequestContext, settings: ServerSettings): void {
   const { host = '' } = c.env.incoming.headers
   const isAddress = isIP(host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')) !== 0
   if (isOwnHost(settings, host) || (!settings.isLoopback && (settings.allowedHosts.size === 0 || isAddress))) return
@@ -78,7 +78,7 @@ function checkHost (c: RequestContext, settings: SideDoorSettings): void {
  * Refuses requests that a browser marks as coming from another site. Such pages may change nothing, and may fetch only
  * responses of an origin, whose own headers say who may read them.
  */
-function checkSite (c: RequestContext, { groups }: SideDoorSettings): void {
+function checkSite (c: RequestContext, { groups }: ServerSettings): void {
   const origin = c.req.header('origin')
   const site = c.req.header('sec-fetch-site')
   // prefers Sec-Fetch-Site, because a proxy in front may change Host; over plain http a browser sends only Origin
@@ -91,7 +91,7 @@ function checkSite (c: RequestContext, { groups }: SideDoorSettings): void {
   throw new HttpError(403, 'CrossSite', 'the request comes from a page of another site')
 }
 
-function checkToken (c: RequestContext, { token, isLoopback }: SideDoorSettings, wrongTokens: RateLimit): void {
+function checkToken (c: RequestContext, { token, isLoopback }: ServerSettings, wrongTokens: RateLimit): void {
   if (token === undefined || (OPEN_PATHS.includes(c.req.path) && isRead(c))) return
   const sent = /^bearer +([^ ]+) *$/i.exec(c.req.header('authorization') ?? '')?.[1]
   // a token that is sent is checked even where none is needed, so that its client learns whether it is right

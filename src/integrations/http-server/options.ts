@@ -94,15 +94,15 @@ export interface SideDoorOptions {
   metrics?: (() => Promise<string>) | undefined
 }
 
-export interface SideDoorGroupSettings extends Lifetimes {
+export interface ServedGroupSettings extends Lifetimes {
   origin: string | undefined
   timeout: number
   maxBytes: number
 }
 
-export interface SideDoorSettings {
+export interface ServerSettings {
   cache: Groupcache
-  groups: ReadonlyMap<string, SideDoorGroupSettings | { group: Group<unknown> }>
+  groups: ReadonlyMap<string, ServedGroupSettings | { group: Group<unknown> }>
   host: string
   port: number
   isLoopback: boolean
@@ -145,7 +145,7 @@ const KNOWN_OF_GROUP = [
 ] as const satisfies ReadonlyArray<keyof SideDoorGroup>
 
 /** @throws InvalidParametersError naming the option, what was expected and what it got */
-export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
+export function serverSettings (options: SideDoorOptions): ServerSettings {
   const known = optionsObject<SideDoorOptions>('options', objectOption('options', options), KNOWN)
   objectOption('cache', known.cache)
   const host = hostOption(known.host)
@@ -173,7 +173,7 @@ export function sideDoorSettings (options: SideDoorOptions): SideDoorSettings {
 }
 
 /** Whether a `Host` header has a name that this server is known by. A client may have made up any other name. */
-export function isOwnHost ({ allowedHosts }: Pick<SideDoorSettings, 'allowedHosts'>, header: string): boolean {
+export function isOwnHost ({ allowedHosts }: Pick<ServerSettings, 'allowedHosts'>, header: string): boolean {
   const host = header.toLowerCase().replace(/:\d+$/, '')
   return allowedHosts.has(host) || isLoopbackHost(host) || host.endsWith('.localhost')
 }
@@ -209,7 +209,7 @@ function hostsOption (hosts: unknown): ReadonlySet<string> {
   return new Set(hosts.map((host: string) => host.toLowerCase()))
 }
 
-function groupsOption (groups: unknown): SideDoorSettings['groups'] {
+function groupsOption (groups: unknown): ServerSettings['groups'] {
   const entries = Object.entries(groups === undefined ? { default: {} } : objectOption('groups', groups))
   if (entries.length === 0) throw new InvalidParametersError('groups: expected at least one group, got none')
   return new Map(
@@ -232,7 +232,7 @@ function ttlOption (what: string, value: unknown, fallback: number): number | 'h
   return value === 'heuristic' ? value : lifetimeOption(what, value, fallback)
 }
 
-function groupOption (what: string, options: unknown): SideDoorGroupSettings {
+function groupOption (what: string, options: unknown): ServedGroupSettings {
   const known = optionsObject<SideDoorGroup>(what, options ?? null, KNOWN_OF_GROUP)
   if (known.origin !== undefined) checkTemplate(known.origin)
   return {

@@ -7,7 +7,7 @@ import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes } f
 import { OriginGroup, observedGet } from './origin/origin-group.js'
 import type { Group } from '../../api/types/group.js'
 import type { Envelope } from './envelope.js'
-import type { SideDoorGroupSettings, SideDoorSettings } from './options.js'
+import type { ServedGroupSettings, ServerSettings } from './options.js'
 import type { ProxyRequest, ProxyResponse } from './origin/origin-group.js'
 import type { AskOrigin } from './origin/request.js'
 
@@ -26,8 +26,8 @@ const HEAD_BYTES = 128 * 1024
 /** Creates a group of the server's own on the member. @throws DuplicateGroupError */
 export function createGroup (
   name: string,
-  own: SideDoorGroupSettings,
-  server: SideDoorSettings,
+  own: ServedGroupSettings,
+  server: ServerSettings,
   ask: AskOrigin
 ): ServedGroup {
   const options = {

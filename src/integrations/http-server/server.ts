@@ -6,7 +6,7 @@ import { Server as NetServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { internalsOf } from '../internals.js'
 import { createApp } from './app.js'
-import { sideDoorSettings } from './options.js'
+import { serverSettings } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Group } from '../../api/types/group.js'
@@ -40,7 +40,7 @@ const MAX_HEADER_BYTES = 256 * 1024
  * @throws Node's error when it cannot listen
  */
 export async function createSideDoor (options: SideDoorOptions): Promise<SideDoor> {
-  const settings = sideDoorSettings(options)
+  const settings = serverSettings(options)
   let app: HttpApp
   const server = serve({
     fetch: (request, env) => app.fetch(request, env),

@@ -3,7 +3,7 @@
 import { ProtocolViolationError } from '../../api/errors.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from '../wire/figures.js'
 import { DONE, answer, done } from './message.js'
-import type { Figures, FiguresQuestion, OldFigures } from '../wire/figures.js'
+import type { Figures, FiguresQuestion, LegacyFigures } from '../wire/figures.js'
 import type { Message } from './message.js'
 
 export const PING: Message<void, void> = {
@@ -50,7 +50,7 @@ export const PROBE: Message<string, Probed> = {
  * Asks a member for its figures, once a second while somebody looks at the asker's page; see
  * observability/node-figures.ts.
  */
-export const FIGURES: Message<FiguresQuestion, Figures | OldFigures> = {
+export const FIGURES: Message<FiguresQuestion, Figures | LegacyFigures> = {
   name: 'figures',
   type: 21,
   write: writeQuestion,

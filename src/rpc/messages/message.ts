@@ -73,7 +73,7 @@ export function done<T> (toNumber: (value: T) => number, of: (code: number) => T
 }
 
 export const DONE = done<void>(() => 0, () => {})
-/** A DONE whose number is a digest of the members that have confirmed; see digestOf. */
+/** A DONE whose number is a digest of the members that have acknowledged; see digestOf. */
 export const DIGEST = done<number>(digest => digest, digest => digest)
 export const WHETHER = done<boolean>(Number, code => code === 1)
 

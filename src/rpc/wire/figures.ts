@@ -138,7 +138,7 @@ export interface Figures {
 }
 
 /** What is read of the figures of version 0.1, which have another form. */
-export interface OldFigures { readonly isOld: true, readonly groups: ReadonlyArray<{ readonly name: string }> }
+export interface LegacyFigures { readonly isOld: true, readonly groups: ReadonlyArray<{ readonly name: string }> }
 
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */
@@ -172,14 +172,14 @@ const codec = messagePack<unknown>()
 /** The first byte of a MessagePack map is at least this. The figures of version 0.1 begin with a smaller one. */
 const FIRST_MAP_BYTE = 0x80
 
-export function writeFigures (_fields: FieldWriter, figures: Figures | OldFigures): Uint8Array {
+export function writeFigures (_fields: FieldWriter, figures: Figures | LegacyFigures): Uint8Array {
   return codec.encode(figures)
 }
 
 /** @throws ProtocolViolationError */
-export function readFigures (fields: FieldReader): Figures | OldFigures {
+export function readFigures (fields: FieldReader): Figures | LegacyFigures {
   const bytes = fields.rest()
-  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return readOld(new FieldReader(bytes, 0))
+  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return readLegacy(new FieldReader(bytes, 0))
   try {
     const figures = codec.decode(bytes)
     if (isFigures(figures)) return figures as Figures
@@ -193,7 +193,7 @@ export function readFigures (fields: FieldReader): Figures | OldFigures {
  * Version 0.1 writes its version, runtime, numbers and waits; then for each group its name, numbers, slowest loads and
  * last failure.
  */
-function readOld (fields: FieldReader): OldFigures {
+function readLegacy (fields: FieldReader): LegacyFigures {
   const skipList = (skipKey?: () => unknown): void => {
     for (let left = fields.u8(); left > 0; left--) {
       skipKey?.()

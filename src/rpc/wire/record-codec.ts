@@ -18,7 +18,7 @@ const UTF8 = new TextDecoder()
  * Re-encoding makes a record at most this many times longer: an invalid UTF-8 byte becomes three, and `1e15` sixteen
  * digits.
  */
-const MOST_GROWTH = 4
+const MAX_GROWTH = 4
 
 /** @returns undefined for bytes that are no member record */
 export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
@@ -27,7 +27,7 @@ export function decodeRecord (bytes: Uint8Array): MemberRecord | undefined {
     const record = parseRecord(JSON.parse(UTF8.decode(bytes)))
     if (record === undefined || !isPeerIdText(record.id)) return undefined
     // this node passes the record on, and re-encoded it may exceed the limit
-    return bytes.byteLength > MAX_RECORD_BYTES / MOST_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES
+    return bytes.byteLength > MAX_RECORD_BYTES / MAX_GROWTH && encodeRecord(record).byteLength > MAX_RECORD_BYTES
       ? undefined
       : record
   } catch {

@@ -15,7 +15,7 @@ const OF_SYSTEM = /^(?:\.|lost\+found$)/
  * older values.
  * @returns how many processes had left something; undefined = the folder has other things, and nothing of any cluster
  */
-export async function forgetLeft (folder: string): Promise<number | undefined> {
+export async function deleteSavedValues (folder: string): Promise<number | undefined> {
   const names = (await readdir(folder)).filter(name => !OF_SYSTEM.test(name))
   const clusters = names.filter(name => OF_CLUSTER.test(name))
   if (clusters.length === 0 && names.length > 0) return undefined

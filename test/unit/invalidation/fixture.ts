@@ -32,7 +32,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     ownedLately: () => network.wasOwner,
     isClientOnly: () => false,
     lacksLease: () => false,
-    hasOldMembers: () => false,
+    hasLegacyMembers: () => false,
     candidates: () => network.named,
     onStandstill: () => {}
   }

@@ -25,7 +25,7 @@ import type { PeerId } from '@libp2p/interface'
 import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../api/types/group.js'
 import type { Envelope, Notes } from '../envelope.js'
 import type { Fields } from '../headers.js'
-import type { SideDoorGroupSettings, SideDoorSettings } from '../options.js'
+import type { ServedGroupSettings, ServerSettings } from '../options.js'
 import type { BodyStream } from './body.js'
 import type { Head } from './freshness.js'
 import type { RelayedRequest } from './owner-relay.js'
@@ -100,8 +100,8 @@ const NOT_STORED: Notes = { isPassing: true, failure: 'its response may not be s
 export class OriginGroup {
   readonly urls: OriginUrls
   readonly group: Group<Uint8Array>
-  readonly #settings: SideDoorGroupSettings
-  readonly #server: SideDoorSettings
+  readonly #settings: ServedGroupSettings
+  readonly #server: ServerSettings
   readonly #ask: AskOrigin
   readonly #waiting = new Map<string, Set<WaitingClient>>()
   readonly #uncacheable = new LRUCache<string, true>(UNCACHEABLE)
@@ -111,8 +111,8 @@ export class OriginGroup {
   /** Creates the group on the member. @param settings - with an `origin` @throws DuplicateGroupError */
   constructor (
     name: string,
-    settings: SideDoorGroupSettings,
-    server: SideDoorSettings,
+    settings: ServedGroupSettings,
+    server: ServerSettings,
     options: GroupOptions<Uint8Array>,
     ask: AskOrigin
   ) {

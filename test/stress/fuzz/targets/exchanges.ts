@@ -77,7 +77,7 @@ export const tables: Target<Input> = {
   async run (input) {
     const ours = new Ours()
     const learned: MemberRecord[][] = []
-    const exchange = new TableExchange({ ...ours.parts, records: () => [alive(IDS[1])], beforeTelling: async () => {}, onRecords: (_peer, records) => { learned.push(records) } })
+    const exchange = new TableExchange({ ...ours.parts, records: () => [alive(IDS[1])], beforeSending: async () => {}, onRecords: (_peer, records) => { learned.push(records) } })
     await exchange.start()
     const refusals = input.role === 'answers' ? undefined : await swapped(exchange, ours, input)
     if (input.role === 'answers') await ours.answer(input)

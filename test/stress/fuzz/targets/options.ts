@@ -4,7 +4,7 @@ import { run } from '../../../../src/integrations/cli/run.js'
 import { SERVE_FLAGS } from '../../../../src/integrations/cli/serve-flags.js'
 import { serveOptions } from '../../../../src/integrations/cli/serve-options.js'
 import { INIT_OPTIONS, settingsOf } from '../../../../src/api/settings.js'
-import { sideDoorSettings } from '../../../../src/integrations/http-server/options.js'
+import { serverSettings } from '../../../../src/integrations/http-server/options.js'
 import { must, tried, triedLater } from '../target.js'
 import { aValue } from './valid-values.js'
 import { Random } from '../random.js'
@@ -29,7 +29,7 @@ export const options: Target<Input> = {
     const given = (names: readonly string[]): Record<string, unknown> => Object.fromEntries(random.list(3, () => [random.pick(names), random.chance(0.5) ? word() : aValue(random)]))
     switch (kind) {
       case 'node': return verdict(tried(REFUSALS, () => settingsOf({ discovery: [], ...given(INIT_OPTIONS) })))
-      case 'door': return verdict(tried(REFUSALS, () => sideDoorSettings({ cache: {}, ...given(DOOR_OPTIONS) } as unknown as SideDoorOptions)))
+      case 'door': return verdict(tried(REFUSALS, () => serverSettings({ cache: {}, ...given(DOOR_OPTIONS) } as unknown as SideDoorOptions)))
       case 'flags': {
         const flags = Object.fromEntries(random.list(3, () => random.pick(Object.keys(SERVE_FLAGS).filter(name => !name.endsWith('-file') && name !== 'config'))).map(name => [name, SERVE_FLAGS[name]?.multiple === true ? random.list(3, word) : word()]))
         const env = Object.fromEntries(random.list(3, () => [`GROUPCACHE_${random.pick(['TTL', 'GROUP', 'DISCOVERY', 'HTTP_PORT', 'SECRET', 'LISTEN'])}`, word()]))

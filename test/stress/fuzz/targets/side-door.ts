@@ -5,7 +5,7 @@ import { createGroupcache } from '../../../../src/index.js'
 import { Readable } from 'node:stream'
 import { createApp } from '../../../../src/integrations/http-server/app.js'
 import { encodeEnvelope } from '../../../../src/integrations/http-server/envelope.js'
-import { sideDoorSettings } from '../../../../src/integrations/http-server/options.js'
+import { serverSettings } from '../../../../src/integrations/http-server/options.js'
 import { mutated } from '../mutate.js'
 import { InvariantError, must } from '../target.js'
 import type { StandaloneGroupcache } from '../../../../src/index.js'
@@ -120,8 +120,8 @@ class Doors {
   async start (): Promise<void> {
     const cache = this.#cache = await createGroupcache({ discovery: [], listen: [] })
     const options = { cache, timeout: 2_000, rateLimit: 1e9, maxBodyBytes: 100_000, groups: { g: { origin: 'http://origin.test/{group}/{key}' }, put: {}, 'a:b': {} } }
-    const open = createApp(sideDoorSettings(options), async () => this.#answer())
-    this.#apps = { open, token: createApp(sideDoorSettings({ ...options, host: '0.0.0.0', token: TOKEN, groups: { t: {} } })) }
+    const open = createApp(serverSettings(options), async () => this.#answer())
+    this.#apps = { open, token: createApp(serverSettings({ ...options, host: '0.0.0.0', token: TOKEN, groups: { t: {} } })) }
   }
 
   async stop (): Promise<void> {
