@@ -92,9 +92,10 @@ export class GroupStore<V> {
     this.#eviction.makeRoom(0)
   }
 
-  /** Frees all values and leaves the process's memory limit. */
+  /** Frees all values and leaves the process's memory limit. Values that are still on their way find no room. */
   close (): void {
     this.clear()
+    this.#eviction.maxBytes = 0
     this.#node.groups.delete(this.#eviction)
   }
 

@@ -144,6 +144,15 @@ describe('a store', () => {
     }), { numRuns: 50 })
   })
 
+  it('refuses a record that is cut off anywhere, and stores no part of it', () => {
+    const { store } = start()
+    const batch = batchOf({ 鍵: content(10, { tags: ['red'] }) })
+    for (let length = 1; length < batch.length; length++) {
+      expect(() => store.append(batch.subarray(0, length), 0)).to.throw().with.property('name').oneOf(['RangeError', 'SyntaxError'])
+    }
+    expect(store.size).to.equal(0)
+  })
+
   it('keeps at most 64 keys that were chosen to have one hash, and any number of ordinary ones', () => {
     const { store, putOwned } = start({ maxBytes: 1e8 })
     const keys = collidingKeys(100)
@@ -220,6 +229,16 @@ describe('the memory of all groups of a process', () => {
       memory.reserve('posts')
     }
     expect(memory.maxBytes).to.equal(128 * MIB)
+  })
+
+  it('holds nothing for a closed group, even if values were on their way', () => {
+    const node = new NodeMemory(MIB, MIB)
+    const { store, putCopy, putReplica } = start({ node })
+    store.close()
+    putCopy('copy')
+    putReplica('replica', content(), new ReplicaLease(endless()))
+    store.append(batchOf({ owned: content() }), 0)
+    expect([node.bytes, node.arena.bytes]).to.deep.equal([0, 0])
   })
 
   it('is emptied at once, leaves readers what they have, and fills again', () => {
