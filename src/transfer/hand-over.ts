@@ -26,8 +26,6 @@ const SHORT_BACKOFF = BACKOFF.slice(0, 4)
 const SHORT_BACKOFF_MS = SHORT_BACKOFF.reduce((sum, ms) => sum + ms)
 /** The most rounds in which a replacement is sent the values that were stored during the round before. */
 const MAX_ROUNDS = 3
-/** How many local copies of each group a replacement fetches in advance. */
-const MAX_WARM_UP = MAX_BATCH_KEYS
 
 /** The counts of one hand-over. */
 class Progress {
@@ -111,15 +109,13 @@ export class HandOver {
         before = run.taken
         await this.#round(run, limits.maxBytes, SHORT_BACKOFF, id)
       }
+      // Waits for the answers: a long list is sent in parts, and this member could have left before the last one
+      const { groups, network, clock, log } = this.#context
+      await Promise.all(groups().map(async ({ name: group, memory }) => {
+        const keys = memory.snapshot(clock.now(), role => role === 'copy').keys(MAX_BATCH_KEYS)
+        if (keys.length > 0) await network.peer(id).call(WARM_UP, { group, keys })
+      })).catch((err: unknown) => { log('%s did not take the keys of local copies - %e', id, err) })
     })
-    const { groups, network, clock, log } = this.#context
-    for (const { name: group, memory } of groups()) {
-      const keys = memory.snapshot(clock.now(), role => role === 'copy').keys(MAX_WARM_UP)
-      if (keys.length === 0) continue
-      network.peer(id).call(WARM_UP, { group, keys }).catch((err: unknown) => {
-        log('%s did not take the keys of local copies - %e', id, err)
-      })
-    }
   }
 
   /** Hands over what is left, because this member owns nothing any more. Never rejects. */
