@@ -61,7 +61,7 @@ export class GroupHandle<V> implements Group<V> {
       checkKey(key)
       return getOne(this.#group.reader, key, options === undefined ? undefined : waitOptions(options), report)
     } catch (err) {
-      return rejection(err)
+      return Promise.reject(err)
     }
   }
 
@@ -98,7 +98,7 @@ export class GroupHandle<V> implements Group<V> {
         return all.map(key => byKey.get(key) as T)
       })
     } catch (err) {
-      return rejection(err)
+      return Promise.reject(err)
     }
   }
 
@@ -396,7 +396,7 @@ export class GroupHandle<V> implements Group<V> {
 
 /** @throws the reason of a signal that is aborted already */
 export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
-  const signal = signalOption('signal', optionsObject<T>('options', options, known).signal)
+  const signal = signalOption( optionsObject<T>('options', options, known).signal)
   if (signal?.aborted === true) throw abortReason(signal)
 }
 
@@ -410,9 +410,4 @@ function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetO
 
 function checkKeys (keys: unknown): asserts keys is readonly unknown[] {
   if (!Array.isArray(keys)) refuse('keys', 'an array of strings', keys)
-}
-
-/** Fails as an async function would. */
-async function rejection (err: unknown): Promise<never> {
-  throw err
 }

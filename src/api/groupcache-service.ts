@@ -236,7 +236,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   // ---- members ----
 
   async addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void> {
-    const signal = signalOption('signal', optionsObject<SignalOptions>('options', options, ['signal']).signal)
+    const signal = signalOption(optionsObject<SignalOptions>('options', options, ['signal']).signal)
     await this.#cluster.admission.add(peer, { signal })
   }
 
@@ -255,7 +255,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       'signal'
     ])
     const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
-    const signal = signalOption('signal', known.signal)
+    const signal = signalOption(known.signal)
     const ifThere = booleanOption('ifThere', known.ifThere, false)
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)

@@ -47,9 +47,9 @@ export function objectOption (what: string, value: unknown): object {
 }
 
 /** Accepts any AbortSignal: there are other implementations than Node's. */
-export function signalOption (what: string, value: unknown): AbortSignal | undefined {
+export function signalOption (value: unknown): AbortSignal | undefined {
   if (value === undefined) return undefined
-  if (!isSignal(value)) refuse(what, 'an AbortSignal', value)
+  if (!isSignal(value)) refuse('signal', 'an AbortSignal', value)
   return value
 }
 
@@ -155,10 +155,8 @@ export function booleanOption (what: string, value: unknown, fallback: boolean, 
 }
 
 /** Drops the options that are undefined, so that they override nothing when the object is spread over other options. */
-export function defined<T extends object> (options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]: Exclude<T[K], undefined>
-  }
+export function defined<T extends object> (options: T): Defined<T> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Defined<T>
 }
 
 export function functionOption<F> (what: string, value: F): F {
@@ -186,3 +184,5 @@ export function oneOf<T extends string> (what: string, value: unknown, choices: 
 export function nameOption (what: string, value: unknown): string {
   return shortText(what, value, MAX_NAME_BYTES)
 }
+
+type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> }

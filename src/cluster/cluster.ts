@@ -219,9 +219,7 @@ export class Cluster {
       this.#membership = new ManualMembership(record, {
         clock,
         ping: (id, timeout) => view.has(id) && network.ping(id, timeout),
-        onChange: change => {
-          roster.apply(change)
-        }
+        onChange: change => { roster.apply(change) }
       })
       return
     }

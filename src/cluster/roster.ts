@@ -75,7 +75,7 @@ export class Roster {
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
   }
 
-  drop (id: string, kind: 'leave' | 'fail', hasEnded = false): void {
+  drop (id: string, kind: 'leave' | 'fail', hasEnded?: boolean): void {
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
     this.#init.onMember(kind, removed.member, hasEnded)

@@ -2,7 +2,8 @@
 // Otherwise two members whose first connections led back to themselves would stay alone forever, and four that met in
 // pairs would stay two clusters.
 
-import type { Clock, Timer } from '../util/clock.js'
+import { Timers } from '../util/timers.js'
+import type { Clock } from '../util/clock.js'
 import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -19,7 +20,6 @@ interface SharedAddress {
   readonly answered: Set<string>
   delay: number
   failures: number
-  timer?: Timer | undefined
 }
 
 interface SharedAddressesInit {
@@ -33,10 +33,12 @@ interface SharedAddressesInit {
 
 export class SharedAddresses {
   readonly #init: SharedAddressesInit
+  readonly #timers: Timers
   readonly #entries = new Map<string, SharedAddress>()
 
   constructor (init: SharedAddressesInit) {
     this.#init = init
+    this.#timers = new Timers(init.clock)
   }
 
   /** A member, or this node, has answered at an address that it does not list as its own. */
@@ -57,22 +59,21 @@ export class SharedAddresses {
   }
 
   stop (): void {
-    for (const { timer } of this.#entries.values()) this.#init.clock.clearTimeout(timer)
+    this.#timers.clear()
     this.#entries.clear()
   }
 
   #schedule (address: Multiaddr, entry: SharedAddress): void {
-    const { clock, random, dial, view } = this.#init
-    if (entry.timer !== undefined) return
-    entry.timer = clock.setTimeout(() => {
-      entry.timer = undefined
+    const { random, dial, view } = this.#init
+    if (this.#timers.has(entry)) return
+    this.#timers.after(entry.delay * (0.75 + random() / 2), () => {
       // if the dial reaches a member or this node, note() schedules the next one
       dial(address).catch(() => {
         if (this.#entries.get(address.toString()) !== entry) return
         if (view.isOpen && ++entry.failures < MAX_FAILURES) this.#schedule(address, entry)
         else this.#entries.delete(address.toString())
       })
-    }, entry.delay * (0.75 + random() / 2))
+    }, entry)
     entry.delay = Math.min(MAX_DELAY, 2 * entry.delay)
   }
 }

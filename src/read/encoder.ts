@@ -3,11 +3,8 @@
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
 import { CodecError, ValueTooLargeError, show } from '../api/errors.js'
-import { warn } from '../util/warnings.js'
+import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
-
-/** Groups that were already warned that their loaders return instances of classes. */
-const warned = new Set<string>()
 
 export class Encoder<V> {
   /** Names the format in which this group writes values. The name travels with each value. */
@@ -59,10 +56,8 @@ export class Encoder<V> {
 
   /** Warns once per group, so that a user who counts on the methods of a class learns that they are lost. */
   readonly #warn = (what: string): void => {
-    if (warned.has(this.#group)) return
-    warned.add(this.#group)
     const advice = 'Return plain data from the loader, or give the group a codec that makes instances'
-    warn('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`)
+    warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`, this.#group)
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

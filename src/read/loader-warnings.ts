@@ -1,15 +1,11 @@
 // Warnings about a group's loader, each emitted once per process and group.
 
 import { show } from '../api/errors.js'
-import { warn } from '../util/warnings.js'
-
-const emitted = new Set<string>()
+import { warnOnce } from '../util/warnings.js'
 
 /** @param problem - continues the sentence "the loader of group …" */
 export function warnOfLoader (code: string, group: string, problem: string): void {
-  if (emitted.has(`${code} ${group}`)) return
-  emitted.add(`${code} ${group}`)
-  warn(code, `the loader of group ${show(group)} ${problem}`)
+  warnOnce(code, `the loader of group ${show(group)} ${problem}`, group)
 }
 
 /**

@@ -120,7 +120,7 @@ export class Loads<V> {
     const load: OwnLoad<V> = {
       flight,
       reason,
-      enter: outsideButTraced(run),
+      enter: outsideButTraced(),
       done: (result, err) => { this.#loaded(load, result, err) },
       contact: undefined
     }
@@ -233,7 +233,3 @@ export class Loads<V> {
 }
 
 const NO_REASON: LoadReason = {}
-
-function run (work: () => void): void {
-  work()
-}

@@ -99,7 +99,7 @@ export async function loadForOwner<V> (
       loader.load({
         flight,
         reason: { isKnown: hasStale },
-        enter: outsideButTraced(work => { work() }),
+        enter: outsideButTraced(),
         previous: () => stale?.()?.previous,
         done: (result, err) => { flight.settle(result, err) }
       })

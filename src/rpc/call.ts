@@ -8,6 +8,7 @@ import type { Lease } from '../store/lease.js'
 import type { Failure } from './wire/frames.js'
 import type { Message } from './messages/message.js'
 import type { Outbox } from './outbox.js'
+import type { KeyOfGroup } from './messages/read.js'
 
 export class Call<Question, Answer> extends PendingRequest {
   readonly kind: Message<Question, Answer>
@@ -37,7 +38,8 @@ export class Call<Question, Answer> extends PendingRequest {
       this.kind.answer.onLease?.(value, lease)
       this.#answer.resolve(value)
     } else {
-      const { group = '', key = '' } = this.kind.subject?.(this.#question) ?? {}
+      const { group = '', key = '' } =
+        this.kind.subject?.(this.#question) ?? Object(this.#question) as Partial<KeyOfGroup>
       this.hasFailed = true
       this.fail(toError(answer, group, key, peer))
     }

@@ -28,22 +28,14 @@ const SHORT_BACKOFF_MS = SHORT_BACKOFF.reduce((sum, ms) => sum + ms)
 const MAX_ROUNDS = 3
 
 /** The counts of one hand-over. */
-class Progress {
+interface Progress extends Record<'offered' | 'taken' | 'bytes', number> {
   readonly reason: HandOverProgress['reason']
-  offered = 0
-  taken = 0
-  bytes = 0
   /** When the run began, or a batch was last taken. */
   activeAt: number
   /** Counts the rounds. A new one cancels the transfers of the previous one. */
-  round = 0
+  round: number
   /** The bytes that a group may still send; absent = no limit. */
-  readonly room = new Map<TransferGroup, number>()
-
-  constructor (reason: HandOverProgress['reason'], now: number) {
-    this.reason = reason
-    this.activeAt = now
-  }
+  readonly room: Map<TransferGroup, number>
 }
 
 export class HandOver {
@@ -148,7 +140,8 @@ export class HandOver {
 
   #begin (reason: HandOverProgress['reason']): Progress {
     if (this.#run !== undefined) this.#end(this.#run)
-    this.#run = new Progress(reason, this.#context.clock.now())
+    const activeAt = this.#context.clock.now()
+    this.#run = { reason, offered: 0, taken: 0, bytes: 0, activeAt, round: 0, room: new Map() }
     return this.#run
   }
 

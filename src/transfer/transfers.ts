@@ -16,10 +16,10 @@ import { ReplicaLeases } from './replica-leases.js'
 import { Replication } from './replication.js'
 import { Sender } from './sender.js'
 import { TransferGroup } from './transfer-group.js'
+import { Timers } from '../util/timers.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { GroupParts, TransferHooks } from '../read/peers.js'
 import type { Answerers } from '../rpc/answerers.js'
-import type { Timer } from '../util/clock.js'
 import type { TransferContext } from './context.js'
 
 /** Milliseconds between two checks whether the members have said which values they hold for this node. */
@@ -35,7 +35,7 @@ export class Transfers {
   readonly #cacheGroups: ReadonlyMap<string, GroupParts>
   readonly #groups = new WeakMap<GroupParts, TransferGroup>()
   #changedAt = -Infinity
-  #timers: Timer[] = []
+  readonly #timers: Timers
 
   constructor (
     node: Omit<TransferContext, 'groups' | 'groupNamed'>,
@@ -48,6 +48,7 @@ export class Transfers {
       groupNamed: (name: string) => this.group(name)
     }
     this.#cacheGroups = groups
+    this.#timers = new Timers(node.clock)
     this.#leases = new ReplicaLeases(context)
     this.#receiver = new Receiver(context, this.#leases)
     this.#sender = new Sender(context, id => {
@@ -94,7 +95,7 @@ export class Transfers {
   }
 
   stop (): void {
-    for (const timer of this.#timers) this.#context.clock.clearTimeout(timer)
+    this.#timers.clear()
     for (const id of [...this.#receiver.checks.keys()]) this.onGone(id)
     this.#replication.stop()
     this.handOver.stop()
@@ -131,11 +132,9 @@ export class Transfers {
     this.#leases.ringChanged(() => { this.handOver.ringChanged() })
     if (!hasChanged) return
     this.handOver.ringChanged()
-    for (const timer of this.#timers) clock.clearTimeout(timer)
-    this.#timers = [
-      clock.setTimeout(() => { for (const { memory } of groups()) memory.dropDelivered() }, HANDED_OVER_TTL),
-      clock.setTimeout(() => { for (const group of groups()) group.settle() }, TAKE_OVER_WINDOW)
-    ]
+    this.#timers.clear()
+    this.#timers.after(HANDED_OVER_TTL, () => { for (const { memory } of groups()) memory.dropDelivered() })
+    this.#timers.after(TAKE_OVER_WINDOW, () => { for (const group of groups()) group.settle() })
   }
 
   /** See {@link RingHistory.ownedLately}. A group that was closed has no history, and may have owned any key. */

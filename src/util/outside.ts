@@ -24,12 +24,12 @@ interface Telemetry {
 const TELEMETRY = Symbol.for('opentelemetry.js.api.1')
 
 /**
- * Wraps `work` so that it later runs as in {@link outside}, but keeps the current trace context: its spans belong to
+ * Returns a function that runs work as {@link outside} does, but keeps the current trace context: its spans belong to
  * the caller of this function.
  */
-export function outsideButTraced<A, R> (work: (arg: A) => R): (arg: A) => R {
+export function outsideButTraced (): (work: () => void) => void {
   const contexts = (globalThis as { [TELEMETRY]?: Telemetry })[TELEMETRY]?.context
-  if (contexts === undefined) return arg => outside(() => work(arg))
+  if (contexts === undefined) return outside
   const active = contexts.active()
-  return arg => outside(() => contexts.with(active, () => work(arg)))
+  return work => { outside(() => contexts.with(active, work)) }
 }

@@ -21,10 +21,6 @@ export class EvictedKeys {
   /** One key in this many is sampled. Always a power of two. */
   #step = 1
 
-  get isUsed (): boolean {
-    return this.#slots !== undefined
-  }
-
   /** @param items - how many values the group has @param freshUntil - a time by Clock.now() */
   add (key: string, freshUntil: number, items: number): void {
     while (this.#step * SLOTS < MAX_TURNOVER * items) this.#step *= 2

@@ -55,12 +55,8 @@ export class HotKeys {
   }
 
   #replaceLeast (id: string, group: string, key: string, gets: number): void {
-    let least: [string, HotKey] | undefined
-    for (const entry of this.#counts) {
-      if (least === undefined || entry[1].gets < least[1].gets) least = entry
-    }
-    if (least === undefined) return
-    this.#counts.delete(least[0])
-    this.#counts.set(id, { group, key, gets: least[1].gets + gets })
+    const [leastId, least] = [...this.#counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
+    this.#counts.delete(leastId)
+    this.#counts.set(id, { group, key, gets: least.gets + gets })
   }
 }

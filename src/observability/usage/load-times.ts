@@ -34,7 +34,7 @@ export class LoadTimes {
   }
 
   begun (keys: readonly string[], now: number): void {
-    if (this.evicted.isUsed) for (const key of keys) this.evicted.loaded(key, now)
+    for (const key of keys) this.evicted.loaded(key, now)
     this.outage.begun(now)
   }
 

@@ -23,18 +23,12 @@ export class Waits {
 
   /** How many callers waited for longer than {@link SLOW_GET}. */
   get slow (): number {
-    let slow = 0
-    for (let bucket = FIRST_SLOW; bucket < BUCKETS; bucket++) slow += this.#counts[bucket] as number
-    return slow
+    return this.#counts.subarray(FIRST_SLOW).reduce((sum, count) => sum + count)
   }
 
   /** The buckets that are not empty. */
   counts (): ReadonlyArray<readonly [bucket: number, waits: number]> {
-    const counts: Array<readonly [number, number]> = []
-    for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      if ((this.#counts[bucket] as number) > 0) counts.push([bucket, this.#counts[bucket] as number])
-    }
-    return counts
+    return [...this.#counts.entries()].filter(([, count]) => count > 0)
   }
 
   /** The upper bound of a bucket, in milliseconds. */

@@ -57,7 +57,7 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly isSince13?: true
   /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
   withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
-  /** The group and key to name in errors. */
+  /** The group and key to name in errors. @default the question's own `group` and `key` */
   subject? (question: Question): { group: string, key?: string }
 }
 
@@ -78,8 +78,8 @@ export const DIGEST = done<number>(digest => digest, digest => digest)
 export const WHETHER = done<boolean>(Number, code => code === 1)
 
 /** Declares an ANSWER, whose fields depend on the request. */
-export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read'], maxBytes?: number): FrameBody<T> {
-  return { type: 134, write, read, ...(maxBytes === undefined ? {} : { maxBytes }) }
+export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read']): FrameBody<T> {
+  return { type: 134, write, read }
 }
 
 // ---- to bytes and back ----

@@ -24,8 +24,7 @@ export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> =
   write: (fields, { number, group, key }) => { fields.f64(number).shortText(group).text(key) },
   read: fields => ({ number: readTicket(fields), group: fields.shortText(), key: fields.text() }),
   answer: answer((fields, id) => { fields.f64(id) }, readTicket),
-  quota: 'requests',
-  subject: question => question
+  quota: 'requests'
 }
 
 /** The outcome of a claim: a value, or nothing. The owner answers whether it keeps the value. */
@@ -56,18 +55,16 @@ export const SETTLE: Message<Settlement, boolean> = {
   mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES,
   withinTags: ({ group, id, made }, maxTags) => (made?.tags.length ?? 0) > maxTags
     ? { type: SETTLE.type, write: fields => SETTLE.write(fields, { group, id }) }
-    : undefined,
-  subject: ({ group }) => ({ group })
+    : undefined
 }
 
 /** How old a value is, and for how many milliseconds it is fresh; undefined = it is not there. */
 export interface Age { readonly age: number, readonly ttl: number }
 
 /** The common part of the requests whose question is one key. */
-const ABOUT_KEY: Pick<Message<KeyOfGroup, unknown>, 'write' | 'read' | 'subject'> = {
+const ABOUT_KEY: Pick<Message<KeyOfGroup, unknown>, 'write' | 'read'> = {
   write: (fields, { group, key }) => { fields.shortText(group).text(key) },
-  read: fields => ({ group: fields.shortText(), key: fields.text() }),
-  subject: question => question
+  read: fields => ({ group: fields.shortText(), key: fields.text() })
 }
 
 export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
@@ -118,6 +115,5 @@ export const KEYS: Message<{ readonly group: string, readonly prefix: string, re
     return { next, keys: Array.from({ length: fields.u16() }, () => fields.text()) }
   }),
   quota: 'requests',
-  mayBeLarge: () => true,
-  subject: ({ group }) => ({ group })
+  mayBeLarge: () => true
 }

@@ -48,8 +48,7 @@ export const OFFER: Message<Offer, Receipt> = {
   ),
   quota: 'requests',
   isSince13: true,
-  mayBeLarge: () => true,
-  subject: ({ group }) => ({ group })
+  mayBeLarge: () => true
 }
 
 export interface Pull {
@@ -102,8 +101,7 @@ export const PULL: Message<Pull, Pulled> = {
   quota: 'requests',
   isSince13: true,
   awaitsCatchUp: true,
-  mayBeLarge: () => true,
-  subject: ({ group }) => ({ group })
+  mayBeLarge: () => true
 }
 
 /** A member that is about to stop names the keys of its hottest local copies to its replacement. */
@@ -115,8 +113,7 @@ export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly 
   answer: DONE,
   quota: 'requests',
   isSince13: true,
-  mayBeLarge: () => true,
-  subject: ({ group }) => ({ group })
+  mayBeLarge: () => true
 }
 
 function writeNumbers (fields: FieldWriter, numbers: readonly number[]): FieldWriter {

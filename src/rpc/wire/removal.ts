@@ -1,10 +1,9 @@
 // What a removal names.
 
+import type { Invalidation } from '../../store/types.js'
+
 /** With `isExpiry` the owner keeps the value as a stale one. All other members treat it as a normal removal. */
-export type Removal =
-  | { readonly kind: 'keys', readonly group: string, readonly keys: readonly string[], readonly isExpiry?: true }
-  | { readonly kind: 'tag', readonly group: string, readonly tag: string, readonly isExpiry?: true }
-  | { readonly kind: 'all', readonly group: string }
+export type Removal = Invalidation & { readonly group: string }
 
 /** In the removal of a tag, this stands for all groups. No group has this name. */
 export const EVERY_GROUP = ''
