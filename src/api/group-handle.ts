@@ -396,7 +396,7 @@ export class GroupHandle<V> implements Group<V> {
 
 /** @throws the reason of a signal that is aborted already */
 export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
-  const signal = signalOption( optionsObject<T>('options', options, known).signal)
+  const signal = signalOption(optionsObject<T>('options', options, known).signal)
   if (signal?.aborted === true) throw abortReason(signal)
 }
 

@@ -1,7 +1,7 @@
 // Orders the starts and stops of a service: its libp2p node calls them, and so may the application, at any time and
 // repeatedly.
 
-export interface LifecycleSteps {
+interface LifecycleSteps {
   /** Starts answering peers. */
   listen: () => Promise<void>
   /** Joins the cluster. */

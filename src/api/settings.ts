@@ -2,13 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
-import {
-  DEFAULT_CLUSTER,
-  DEFAULT_HAND_OVER_BYTES,
-  DEFAULT_HAND_OVER_TIMEOUT,
-  DEFAULT_RPC_TIMEOUT,
-  MAX_STANDSTILL
-} from '../util/constants.js'
+import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { bootstrap } from '../cluster/discovery/bootstrap.js'
 import { dns } from '../cluster/discovery/dns.js'
 import { host, mdns } from '../cluster/discovery/mdns.js'
@@ -36,6 +30,9 @@ import type {
   Timing,
   TimingPreset
 } from './types/groupcache.js'
+
+/** Bytes handed over at a stop, keys and bookkeeping counted. */
+const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
 
 /** How each option is checked, and what its default is. A new option needs a line here, and one in GroupcacheInit. */
 const OPTIONS = {

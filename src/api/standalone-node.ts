@@ -86,7 +86,7 @@ const MAX_EARLY_STREAMS = 100
 /** The options that configure the libp2p node, and not the service. */
 type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: GroupcacheOptions[Name] | undefined }
 
-export interface StandaloneInit extends NodeOptions {
+interface StandaloneInit extends NodeOptions {
   init: GroupcacheInit
   addresses: { listen: string[], announce: string[] }
   transport: NonNullable<Libp2pOptions['transports']>[number]

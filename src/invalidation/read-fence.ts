@@ -4,7 +4,7 @@
 import { LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Clock, Timer } from '../util/clock.js'
 
-export interface ReadFenceInit {
+interface ReadFenceInit {
   clock: Clock
   /**
    * Asks the others what this process missed in the last `elapsed` milliseconds. Never rejects: it has to deal with

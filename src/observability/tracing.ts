@@ -17,10 +17,10 @@ export interface GetTrace {
 }
 
 /** A get of many keys. */
-export interface GetManyTrace { readonly group: string, readonly keys: readonly string[] }
+interface GetManyTrace { readonly group: string, readonly keys: readonly string[] }
 
 /** A run of the loader. */
-export interface LoadTrace {
+interface LoadTrace {
   readonly group: string
   readonly key: string
   readonly isOwner: boolean

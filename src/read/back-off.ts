@@ -6,12 +6,14 @@
 //   A key without a stale value always gets its first try.
 // - Any success closes all breakers. Refused keys are retried in the background.
 
-import { MAX_REMEMBERED_FAILURES } from '../util/constants.js'
 import { LoadError, isAnswer } from '../api/errors.js'
 import { putLast } from '../util/limits.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Timer } from '../util/clock.js'
 import type { GroupState } from './group-state.js'
+
+/** Failed loads that a group remembers. */
+const MAX_REMEMBERED_FAILURES = 4_096
 
 /** A key may fail this many times in a row without a back-off, so that a transient fault makes nobody wait. */
 const FREE_TRIES = 3

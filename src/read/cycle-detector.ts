@@ -19,7 +19,7 @@ import type { Peers } from './peers.js'
 interface ClusterKey extends KeyOfGroup { readonly cluster: string }
 
 /** A load in this process whose gets are watched. */
-export interface WatchedLoad {
+interface WatchedLoad {
   readonly keys: readonly ClusterKey[]
   /** What the loader waits for, or has waited for, by {@link nameOf}. */
   readonly waits: Map<string, { readonly target: ClusterKey, readonly work: { readonly isOver: boolean } }>

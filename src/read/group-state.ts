@@ -27,7 +27,7 @@ export interface StaleAnswers {
 }
 
 /** What a node gives each of its groups. */
-export interface GroupHost {
+interface GroupHost {
   /** The cluster's name. */
   readonly cluster: string
   readonly clock: Clock

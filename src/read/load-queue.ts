@@ -7,9 +7,12 @@
 // are refused at once. An overload differs from a burst, and from a steady number of waiting callers, in that the queue
 // keeps growing or keeps refusing.
 
-import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOAD_PATIENCE, OVERLOADED_WAIT } from '../util/constants.js'
+import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOADED_WAIT } from '../util/constants.js'
 import { OverloadedError } from '../api/errors.js'
 import type { Clock, Timer } from '../util/clock.js'
+
+/** The queue counts as overloaded when it has grown for twice this time, or has refused loads for this time. */
+const OVERLOAD_PATIENCE = 1_000
 
 /** The weight of the latest load in the average duration: some twenty loads later an old pace is forgotten. */
 const WEIGHT = 1 / 8

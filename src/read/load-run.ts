@@ -2,12 +2,15 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError, messageOf, show } from '../api/errors.js'
-import { MAX_TAGS, TTL_JITTER, UNSET_TTL } from '../util/constants.js'
+import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/abort-signal.js'
 import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
+
+/** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
+const TTL_JITTER = 0.1
 
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
 export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }

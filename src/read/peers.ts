@@ -53,7 +53,7 @@ export interface KeyOwners {
 }
 
 /** The members of the cluster, this one included. */
-export interface MemberList {
+interface MemberList {
   /** The node is started: gets are answered. */
   readonly isOpen: boolean
   readonly ids: readonly string[]

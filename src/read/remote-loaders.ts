@@ -116,7 +116,7 @@ export async function loadForOwner<V> (
  * Returns the owner's stale value: as the loader's `previous` and, while `staleIfError` allows, as the answer in place
  * of an error. Undefined once the key, or a tag of the value, was removed, which may happen while a load waits or runs.
  */
-export type OwnersStale<V> =
+type OwnersStale<V> =
   () => { previous: LoadContext<V>['previous'], ifError: FlightResult | undefined } | undefined
 
 /** @returns undefined if the owner has no stale value, cannot be asked, or writes another format */

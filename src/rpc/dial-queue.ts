@@ -3,7 +3,7 @@
 // time, and all would begin again, forever. So a process whose event loop is late makes few at a time.
 
 import { pause, systemClock } from '../util/clock.js'
-import { Concurrency } from '../util/limits.js'
+import { Concurrency } from '../util/concurrency.js'
 import type { Clock } from '../util/clock.js'
 
 const MAX_DIALS = 4

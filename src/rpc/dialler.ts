@@ -15,7 +15,7 @@ import type { ConnectionManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { TypedEventTarget } from 'main-event'
 
-export interface DiallerInit {
+interface DiallerInit {
   /** This node's id. */
   self: string
   connectionManager: Pick<ConnectionManager, 'getConnections' | 'openConnection'>
@@ -34,9 +34,9 @@ export interface DiallerInit {
 }
 
 /** How a dial ended: the peer is there; its host says that nothing listens; or anything else. */
-export type DialOutcome = 'connected' | 'refused' | 'failed'
+type DialOutcome = 'connected' | 'refused' | 'failed'
 
-export interface OpenStreamOptions extends AbortOptions {
+interface OpenStreamOptions extends AbortOptions {
   /** Milliseconds. */
   timeout?: number
   /** Called when there is a connection, which may be long after the call. If it throws, no stream is opened. */

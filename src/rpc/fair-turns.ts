@@ -17,7 +17,7 @@ export function framesForHits (hits: number, bytes: number): number {
 }
 
 /** Works on a stream's waiting requests for one turn. @returns whether something is left */
-export type Backlog = () => boolean
+type Backlog = () => boolean
 
 export class FairTurns {
   /** In the order of their turns. */

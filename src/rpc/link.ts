@@ -5,7 +5,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { within } from '../util/clock.js'
 import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../util/constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
-import { LeakyCount } from '../util/limits.js'
+import { LeakyCount } from '../util/leaky-count.js'
 import { isRefusal } from '../transport/error-texts.js'
 import { Requester } from './requester.js'
 import type { Route, StreamOpener } from './stream-opener.js'
@@ -20,7 +20,7 @@ export interface LinkSettings extends RequesterSettings {
 }
 
 /** What a link reports to its Peer object. */
-export interface LinkEvents {
+interface LinkEvents {
   /** There is a new stream. */
   onOpen: () => void
   /**

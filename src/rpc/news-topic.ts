@@ -6,7 +6,7 @@ import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger } from '@libp2p/interface'
 
-export interface NewsTopicInit {
+interface NewsTopicInit {
   pubsub: GossipSub
   topic: string
   /** @param author - the peer that signed the news, whoever passed it on */

@@ -19,7 +19,7 @@ import type { Peer } from './peer.js'
 import type { Connection, Logger, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface PathProbeInit {
+interface PathProbeInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>

@@ -30,14 +30,14 @@ const CLOSING_TIME = 200
 /** The network between a peer and this node loses large packets, and the message would need them. */
 export class LargePacketsLostError extends PeerUnreachableError {}
 
-export interface CallOptions {
+interface CallOptions {
   /** Milliseconds after which the request rejects with AbortError. @default for as long as the peer is there */
   timeout?: number | undefined
   /** Asks the peer even if it was given up. @default as the kind of request says */
   evenIfGivenUp?: true | undefined
 }
 
-export interface FetchOptions extends Pick<CallOptions, 'timeout'> {
+interface FetchOptions extends Pick<CallOptions, 'timeout'> {
   /** The caller that wants the value. When it aborts, the peer is notified that nobody wants the value any more. */
   caller?: Abortable | undefined
   /** @default 'briefly' with a `timeout` */

@@ -15,7 +15,7 @@ import type { Dialler } from './dialler.js'
 import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 
-export interface RelayInit {
+interface RelayInit {
   /** The version in the protocol's name says which requests the two ends speak on such a stream. */
   protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isConnected'>

@@ -35,7 +35,7 @@ export interface RequesterSettings {
   incoming?: ByteBudget
 }
 
-export interface RequesterInit {
+interface RequesterInit {
   stream: Stream
   peer: PeerId
   /** The stream is of no use any more; everything pending is rejected right after this. */

@@ -36,7 +36,7 @@ export interface ResponderSettings {
   incoming?: ByteBudget
 }
 
-export interface ResponderInit {
+interface ResponderInit {
   stream: Stream
   /** The peer id of the other end. */
   peer: string

@@ -2,7 +2,7 @@
 
 import { within } from '../util/clock.js'
 import { messageOf } from '../api/errors.js'
-import { Concurrency } from '../util/limits.js'
+import { Concurrency } from '../util/concurrency.js'
 import { isRefusal } from '../transport/error-texts.js'
 import type { Clock } from '../util/clock.js'
 import type { Reachability } from '../cluster/membership/reachability.js'
@@ -11,7 +11,7 @@ import type { Dialler } from './dialler.js'
 import type { Relay } from './relay.js'
 import type { Logger, PeerId, Stream } from '@libp2p/interface'
 
-export interface StreamOpenerInit {
+interface StreamOpenerInit {
   /** See {@link NetworkInit.protocols}. */
   protocols: string[]
   dialler: Pick<Dialler, 'openStream' | 'isCrowded'>

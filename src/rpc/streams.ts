@@ -10,7 +10,7 @@ import { BackPressure } from './back-pressure.js'
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-export interface MessagesInit {
+interface MessagesInit {
   /** Limit for the bytes of one message. */
   maxDataLength: number
   /**

@@ -16,7 +16,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 /** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024
 
-export interface TableExchangeInit {
+interface TableExchangeInit {
   protocol: string
   dialler: Dialler
   registrar: Registrar

@@ -12,7 +12,7 @@ const UNIT = 1 << UNIT_BITS
 /** Limit on empty blocks that are kept for reuse; the others go to the garbage collector. */
 const MAX_SPARE_BLOCKS = 16
 
-export interface Block {
+interface Block {
   readonly bytes: Buffer
   /** The buffer of `bytes`. Asking a view for its buffer takes as long as reading a value. */
   readonly buffer: ArrayBufferLike

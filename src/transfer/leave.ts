@@ -9,7 +9,7 @@ import type { Membership } from '../cluster/membership/membership.js'
 import type { RingCore } from '../cluster/ring-core.js'
 import type { HandOverLimits } from './hand-over.js'
 
-export interface Departing {
+interface Departing {
   membership: Membership
   core: RingCore
   clock: Clock

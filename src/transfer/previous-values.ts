@@ -3,7 +3,7 @@
 // loads, and removal-check.ts checks the answers.
 
 import { within } from '../util/clock.js'
-import { BUSY_FOR, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_PATIENCE, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { BUSY_FOR, LEASE, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
@@ -20,6 +20,12 @@ import type { TransferContext } from './context.js'
 import type { Receiver } from './receiver.js'
 import type { ReplicaLeases } from './replica-leases.js'
 import type { TransferGroup } from './transfer-group.js'
+
+/**
+ * Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets
+ * wait for a frozen owner.
+ */
+const TAKE_OVER_PATIENCE = LEASE
 
 /** The most members that are asked for one key. */
 const MAX_ASKED = 3

@@ -7,7 +7,7 @@
 // docs/hand-over.md explains why nothing old comes back. This file connects the parts to their node.
 
 import { pause } from '../util/clock.js'
-import { HANDED_OVER_TTL, LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
 import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { PreviousValues } from './previous-values.js'
@@ -21,6 +21,9 @@ import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { GroupParts, TransferHooks } from '../read/peers.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { TransferContext } from './context.js'
+
+/** After a change of the ring, a previous owner keeps handed-over values this long, for members that still ask it. */
+const HANDED_OVER_TTL = 3_000
 
 /** Milliseconds between two checks whether the members have said which values they hold for this node. */
 const SETTLE_POLL = 10

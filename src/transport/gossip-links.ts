@@ -14,7 +14,7 @@ const SETTLED_AFTER = 100
 /** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
 const RECORD_INTERVAL = 60 * 60_000
 
-export interface GossipLinksInit {
+interface GossipLinksInit {
   components: Pick<GroupcacheComponents, 'connectionManager' | 'events' | 'peerStore' | 'registrar' | 'pubsub'>
   clock: Clock
   random: () => number

@@ -95,7 +95,7 @@ export interface Packet {
 }
 
 /** Records of other types are left out. */
-export type PacketRecord =
+type PacketRecord =
   { type: 'PTR', name: string, data: string } |
   { type: 'TXT', name: string, data: Buffer[] }
 

@@ -3,7 +3,15 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { hkdfSync, scrypt } from 'node:crypto'
 import { isUint8Array } from 'node:util/types'
-import { MAX_SECRETS, MIN_SECRET_BYTES } from '../util/constants.js'
+
+/** Two are enough for a rotation; each costs a key derivation at the start. */
+const MAX_SECRETS = 4
+
+/**
+ * Catches an empty environment variable and the shortest words. What makes a secret strong is that nobody can guess it,
+ * not its length.
+ */
+const MIN_SECRET_BYTES = 8
 
 /**
  * What a guess costs: about a quarter of a second and 32 MiB, as OWASP's password storage cheat sheet asks

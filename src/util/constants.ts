@@ -59,11 +59,6 @@ export const MAX_QUEUED_LOADS = 16_384
  * running load may take by default.
  */
 export const MAX_LOAD_WAIT = DEFAULT_LOAD_TIMEOUT
-/**
- * The load queue counts as overloaded when it has grown for twice this time, or has refused loads for this time; see
- * read/load-queue.ts.
- */
-export const OVERLOAD_PATIENCE = 1_000
 /** An overloaded queue admits only loads that will have their turn within this time. */
 export const OVERLOADED_WAIT = 500
 /**
@@ -72,15 +67,11 @@ export const OVERLOADED_WAIT = 500
  * for four other members.
  */
 export const MAX_WAITING_GETS = 65_536
-/** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
-export const TTL_JITTER = 0.1
 /**
  * The ttl of a value whose writer gave none, and did not know the group's. The first member that knows it applies it.
  * Until then the value does not expire. Adding or subtracting a time leaves this number unchanged.
  */
 export const UNSET_TTL = Number.MAX_VALUE
-/** Failed loads that a group remembers. */
-export const MAX_REMEMBERED_FAILURES = 4_096
 /** Tags of one value. */
 export const MAX_TAGS = 1_024
 /** The most tags that protocol 1.2 carries. A value with more never reaches the memory of such a member. */
@@ -229,8 +220,6 @@ export const MAX_TRACE_BYTES = 1_024
 export const MAX_MESSAGE_BYTES = 1_024
 
 export const MAX_PORT = 65_535
-/** Characters of a DNS name, the dot at its end included. */
-export const MAX_HOSTNAME = 254
 /** Addresses of one list that discovery uses. A bounded part of a larger cluster is enough to learn of the rest. */
 export const MAX_LISTED_ADDRESSES = 1_000
 /**
@@ -240,17 +229,8 @@ export const MAX_LISTED_ADDRESSES = 1_000
 export const MAX_PACKET_PARTS = 2_048
 /** Addresses of lists that a node dials at a time; libp2p dials 50, and gets need some of them. */
 export const MAX_LIST_DIALS = 16
-/** How long a discovery source may delay the start, and the stop, of its node. */
-export const SOURCE_TIMEOUT = 1_000
 /** A registry that has not answered by then is asked again. */
 export const LIST_TIMEOUT = 30_000
-/**
- * Catches an empty environment variable and the shortest words. What makes a secret strong is that nobody can guess it,
- * not its length.
- */
-export const MIN_SECRET_BYTES = 8
-/** Two are enough for a rotation; each costs a key derivation at the start. */
-export const MAX_SECRETS = 4
 /** Refused connections of one address are logged once in this time. */
 export const REFUSAL_LOG_INTERVAL = 60_000
 /** Addresses whose refused connections are logged at a time; further addresses are refused silently. */
@@ -281,15 +261,8 @@ export const BUSY_FOR = 3_000
  * they load.
  */
 export const TAKE_OVER_WINDOW = 60_000
-/** After a change of the ring, a previous owner keeps handed-over values this long, for members that still ask it. */
-export const HANDED_OVER_TTL = 3_000
 /** Previous owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
-/**
- * Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets
- * wait for a frozen owner.
- */
-export const TAKE_OVER_PATIENCE = LEASE
 /**
  * Earlier rings that a member remembers in order to find previous owners. Each member that stops makes two, and many
  * may stop at once.
@@ -301,8 +274,6 @@ export const HAND_OVER_DELAY = 100
 export const SETTLE_PATIENCE = 2_000
 /** How long handing over may delay a stop. */
 export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
-/** Bytes handed over at a stop, keys and bookkeeping counted. */
-export const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
 
 /**
  * The groups through which HTTP servers relay requests (integrations/http-server/origin/owner-relay.ts) and lock keys.

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { LeakyCount, putLast } from '../../src/util/limits.js'
+import { LeakyCount } from '../../src/util/leaky-count.js'
+import { putLast } from '../../src/util/limits.js'
 
 describe('a leaky bucket', () => {
   it('drains at its rate, to nothing and no further', () => {

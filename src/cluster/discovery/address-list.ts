@@ -5,7 +5,7 @@ import { isName } from '../../transport/addresses.js'
 import { backoff } from '../../util/backoff.js'
 import { FailureFilter } from '../../util/failure-filter.js'
 import type { Clock, Timer } from '../../util/clock.js'
-import type { Concurrency } from '../../util/limits.js'
+import type { Concurrency } from '../../util/concurrency.js'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

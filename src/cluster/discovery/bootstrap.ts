@@ -3,7 +3,7 @@
 import { lookup as systemLookup } from 'node:dns/promises'
 import { untilAborted } from '../../util/abort-signal.js'
 import { systemClock, within } from '../../util/clock.js'
-import { Concurrency } from '../../util/limits.js'
+import { Concurrency } from '../../util/concurrency.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../../util/constants.js'
 import { optionsObject, refuse } from '../../api/validation.js'
 import { AddressList, isOwn } from './address-list.js'

@@ -3,7 +3,7 @@
 import { parsePeerId, peerIdIn } from '../../transport/addresses.js'
 import { DialOrder } from '../../rpc/dial-order.js'
 import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../../util/constants.js'
-import { Concurrency } from '../../util/limits.js'
+import { Concurrency } from '../../util/concurrency.js'
 import { Timers } from '../../util/timers.js'
 import type { DiscoveryContext } from '../../api/types/groupcache.js'
 import type { Clock } from '../../util/clock.js'

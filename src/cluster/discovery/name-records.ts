@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { messageOf, show } from '../../api/errors.js'
 import { isPort } from '../../api/validation.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../../util/constants.js'
-import { Concurrency } from '../../util/limits.js'
+import { Concurrency } from '../../util/concurrency.js'
 
 /** The part of node:dns/promises' `Resolver` that is used, so that one with other servers can be given. */
 export interface NameResolver {

@@ -1,8 +1,9 @@
 // Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and
 // stops, the other sources go on, and the known peers stay. This file also dials the addresses that a source lists.
 
-import { Concurrency, dropOldest } from '../../util/limits.js'
-import { MAX_LIST_DIALS, MAX_MEMBERS, SOURCE_TIMEOUT } from '../../util/constants.js'
+import { Concurrency } from '../../util/concurrency.js'
+import { dropOldest } from '../../util/limits.js'
+import { MAX_LIST_DIALS, MAX_MEMBERS } from '../../util/constants.js'
 import { show } from '../../api/errors.js'
 import { AddressList } from './address-list.js'
 import { readList } from './read-list.js'
@@ -15,6 +16,9 @@ import type { Discovery, DiscoveryContext, DiscoverySource } from '../../api/typ
 import type { SignalOptions } from '../../api/types/group.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** How long a discovery source may delay the start, and the stop, of its node. */
+const SOURCE_TIMEOUT = 1_000
 
 /** What the sources need of the cluster. */
 interface Finds {

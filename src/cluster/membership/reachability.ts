@@ -3,7 +3,8 @@
 // the other, and relay around the obstacle.
 
 import { within } from '../../util/clock.js'
-import { LeakyCount, putLast } from '../../util/limits.js'
+import { LeakyCount } from '../../util/leaky-count.js'
+import { putLast } from '../../util/limits.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import type { Clock } from '../../util/clock.js'
 import type { IndirectReport, MembershipTransport } from './context.js'

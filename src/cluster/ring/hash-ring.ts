@@ -133,7 +133,7 @@ export class HashRing {
  * ranks than others; in a permutation each member has every rank once, which takes away half the variance of the
  * shares.
  */
-export interface Permutation {
+interface Permutation {
   /** Below `SLOTS`. */
   readonly offset: number
   /** Odd, below `SLOTS`. */

@@ -14,7 +14,7 @@ import type { Command, Parsed, Shell } from './command.js'
 const COMMANDS = [serve, store, check, top, status, members, owner, remove, forget]
 const HELP_FLAG: Command['flags'] = { help: { short: 'h', help: 'show this help' } }
 
-export interface MainShell extends Shell {
+interface MainShell extends Shell {
   readonly printError: (text: string) => void
 }
 

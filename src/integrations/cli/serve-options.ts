@@ -10,7 +10,7 @@ import type { Discovery, GroupcacheOptions } from '../../index.js'
 import type { SideDoorGroup, SideDoorOptions } from '../http-server/options.js'
 import type { Parsed, Shell } from './command.js'
 
-export interface ServeOptions {
+interface ServeOptions {
   node: GroupcacheOptions
   http: Omit<SideDoorOptions, 'cache'> & { groups: Record<string, SideDoorGroup> }
   /** The memory limit of each group; for a store, of all groups together. */

@@ -3,7 +3,7 @@
 import { expandIPv6 } from 'hono/utils/ipaddr'
 import { LRUCache } from 'lru-cache'
 import { isIPv6 } from 'node:net'
-import { LeakyCount } from '../../util/limits.js'
+import { LeakyCount } from '../../util/leaky-count.js'
 import { addressOf } from './headers.js'
 import { HttpError } from './http-error.js'
 import type { RequestContext } from './context.js'

@@ -66,7 +66,7 @@ export interface LookupOptions<E> {
   readonly fallback?: (() => Promise<E | undefined>) | undefined
 }
 
-export interface StoreOptions {
+interface StoreOptions {
   /** Milliseconds. */
   readonly ttl?: number | undefined
   readonly tags?: readonly string[] | undefined

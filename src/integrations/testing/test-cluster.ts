@@ -178,7 +178,7 @@ export class TestCluster implements AsyncDisposable {
   async settled (options?: SettledOptions): Promise<void> {
     const known = optionsObject<SettledOptions>('options', options, ['timeout', 'signal'])
     const timeout = durationOption('timeout', known.timeout, DEFAULT_SETTLED_TIMEOUT)
-    const signal = signalOption( known.signal)
+    const signal = signalOption(known.signal)
     const deadline = systemClock.now() + timeout
     for (;;) {
       this.#checkRunning()

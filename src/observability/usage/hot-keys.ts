@@ -2,7 +2,7 @@
 // so that keys which are no longer hot give way.
 
 /** A key that is asked for often. */
-export interface HotKey {
+interface HotKey {
   group: string
   key: string
   /** Recent gets; older gets count less. The count may be too high, but never too low. */

@@ -12,7 +12,7 @@ const MAX_SLOW = 3
 /** Characters of a failure that are kept. */
 const MAX_REASON = 200
 
-export interface SlowLoad { readonly key: string, readonly ms: number }
+interface SlowLoad { readonly key: string, readonly ms: number }
 
 export class LoadTimes {
   readonly outage: Outage

@@ -10,7 +10,7 @@ import type { CacheGroup } from '../../read/cache-group.js'
 /** Bytes of the values that are copied out of a group's memory at a time. */
 const BATCH_BYTES = 64 * 1024
 
-export interface ValuesOfMemberInit extends Pick<
+interface ValuesOfMemberInit extends Pick<
   SavedValuesInit,
   'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'
 > {

@@ -89,9 +89,9 @@ function between (first: Moment, second: Moment): number | undefined {
  * 'unreported': a process ran longer, and has not reported its removals yet. 'unknown': nobody can report them any
  * more. 'superseded': a later run has restored the values, and saved those that were still of use.
  */
-export type Doubt = 'unreported' | 'unknown' | 'superseded' | undefined
+type Doubt = 'unreported' | 'unknown' | 'superseded' | undefined
 
-export interface JudgeInit {
+interface JudgeInit {
   /** All runs in the folder but that of the process that asks. */
   runs: readonly Run[]
   ended: readonly EndedRun[]

@@ -19,7 +19,7 @@ import type { PeersSeenInit } from './peers-seen.js'
 import type { EndedRun, Run, Moment, ShutdownRecord } from './runs.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 
-export interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
+interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
 
 export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   /** The peer id of this process. */

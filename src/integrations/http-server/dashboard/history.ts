@@ -5,7 +5,7 @@ import { NOTHING, Sum, totalOf } from '../../internals.js'
 import { sumBy } from './aggregate.js'
 import type { Figures, Rates } from '../../internals.js'
 
-export type RateSample = Rates & { at: number }
+type RateSample = Rates & { at: number }
 export type HistoryColumns = Record<keyof RateSample, Curve>
 /** Samples, the oldest first; null = unknown. */
 export type Curve = Array<number | null>

@@ -10,7 +10,7 @@ import type { Times, Envelope, Notes } from '../envelope.js'
 import type { Fields } from '../headers.js'
 import type { OriginResponse } from './request.js'
 
-export type Directives = ReadonlyMap<string, string | true>
+type Directives = ReadonlyMap<string, string | true>
 
 /** How long responses live that do not say so themselves, in milliseconds. */
 export interface Lifetimes extends Omit<Times, 'fresh'> {
@@ -22,12 +22,12 @@ export interface Lifetimes extends Omit<Times, 'fresh'> {
 
 type HeaderReader = Pick<Headers, 'get' | 'has'>
 
-export interface ResponseHead {
+interface ResponseHead {
   status: number
   headers: HeaderReader
 }
 
-export interface Exchange {
+interface Exchange {
   /** Wall clock, when the origin was asked, and when its headers arrived. */
   askedAt: number
   receivedAt: number
@@ -233,7 +233,7 @@ function seconds (value: string | true): number {
 export type Head = Omit<Envelope, 'body'>
 
 /** A response of the origin, as the cache sees it. */
-export interface Examined {
+interface Examined {
   head: Head
   tags: string[]
   mayStore: boolean

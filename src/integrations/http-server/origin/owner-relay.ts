@@ -37,7 +37,7 @@ export function relayOf (cache: Groupcache): OwnerRelay {
   return relay
 }
 
-export class OwnerRelay {
+class OwnerRelay {
   readonly #cache: Groupcache
   readonly #group: Group<Uint8Array>
   readonly #handlers = new Map<string, RelayHandler>()
