@@ -49,7 +49,7 @@ describe('bad input', () => {
       const [a, b] = await Promise.all([startNode({ cluster: 'one' }), startNode({ cluster: 'two' })])
       const failure = await failureOf(a.addPeer(addressOf(b)))
       expect(failure).to.be.instanceOf(PeerUnreachableError)
-      expect(failure.message).to.include('no member of cluster "one"')
+      expect(failure.message).to.include('not a member of cluster "one"')
       expect([a.members.length, b.members.length]).to.deep.equal([1, 1])
     })
 

@@ -61,7 +61,7 @@ describe('an application without a cluster name', function () {
       await until(() => warnings.length > 0, { what: 'the warning' })
       expect(await group.get('1')).to.equal('1 of this one')
       expect(node.members).to.have.length(1)
-      expect([...warnings, ...crm.warnings].map(text => /another application, "(\w+)".*this one, "(\w+)".*`cluster`/.exec(text)?.slice(1))).to.deep.equal([['crm', 'groupcache'], ['groupcache', 'crm']])
+      expect([...warnings, ...crm.warnings].map(text => /this application, "(\w+)".*another application, "(\w+)".*`cluster`/.exec(text)?.slice(1).reverse())).to.deep.equal([['crm', 'groupcache'], ['groupcache', 'crm']])
     } finally {
       process.off('warning', onWarning)
     }
