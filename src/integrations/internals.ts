@@ -8,7 +8,7 @@ import type { Groupcache } from '../api/types/groupcache.js'
 
 export { isPresent } from '../cluster/membership/member-record.js'
 export { sumOf } from '../observability/day.js'
-export { NOTHING, Sum, totalOf } from '../observability/rates.js'
+export { NOTHING, RateSum, totalOf } from '../observability/rates.js'
 export { isTooSmall, loaderTrouble } from '../observability/troubles.js'
 export { HotKeys, MAX_SHOWN } from '../observability/usage/hot-keys.js'
 export { bytes } from '../store/codec/built-in.js'

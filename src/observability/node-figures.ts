@@ -7,7 +7,7 @@ import { Timers } from '../util/timers.js'
 import { Day } from './day.js'
 import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
 import { MemberEvents } from './member-events.js'
-import { Sum, totalOf } from './rates.js'
+import { RateSum, totalOf } from './rates.js'
 import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL } from './recent.js'
 import { Usage } from './usage/usage.js'
 import type { GroupStats } from '../api/types/group.js'
@@ -187,7 +187,7 @@ export class NodeFigures {
       const minuteAgo = this.#records.at(-RECORDS_PER_MINUTE)
       if (this.#records.push(record) > MAX_RECORDS) this.#records.shift()
       if (minuteAgo !== undefined && count % (SAMPLES_PER_RECORD * RECORDS_PER_MINUTE) === 0) {
-        const minute = new Sum()
+        const minute = new RateSum()
         minute.add(minuteAgo, record, (at - minuteAgo.at) / 1_000)
         this.day.add(minute.done())
       }

@@ -49,7 +49,7 @@ export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
 }
 
 /** Adds up members' rates, each computed from the member's totals at two moments. */
-export class Sum {
+export class RateSum {
   readonly rates = { ...NOTHING }
   readonly #waits: number[] = []
   isEmpty = true

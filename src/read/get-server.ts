@@ -1,7 +1,7 @@
 // Answers the gets of other members: what is in memory at once, and the rest when it is loaded, in the same round trip.
 
 import { GroupNotFoundError } from '../api/errors.js'
-import { Cancellation } from '../util/abort-signal.js'
+import { Cancellation } from '../util/cancellation.js'
 import { NOTHING } from './flights.js'
 import { locationOf } from './locate.js'
 import { checkFailOver, isGone, withoutLoader } from './group-reader.js'

@@ -3,7 +3,7 @@
 
 import { LoadError, isLoadFailure } from '../api/errors.js'
 import { LOAD, traced } from '../observability/tracing.js'
-import { Cancellation } from '../util/abort-signal.js'
+import { Cancellation } from '../util/cancellation.js'
 import { LoadQueue } from './load-queue.js'
 import { LoadRun } from './load-run.js'
 import type { LoadContext } from '../api/types/group.js'

@@ -5,7 +5,7 @@ import { LoadError, messageOf, show } from '../api/errors.js'
 import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
-import type { Abortable } from '../util/abort-signal.js'
+import type { Abortable } from '../util/cancellation.js'
 import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 

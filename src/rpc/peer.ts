@@ -22,7 +22,7 @@ import type { PendingRequest, SilenceLimit } from './pending-request.js'
 import type { RequestQuotas } from './request-quota.js'
 import type { ResponderSettings } from './responder.js'
 import type { Reachability } from '../cluster/membership/reachability.js'
-import type { Abortable } from '../util/abort-signal.js'
+import type { Abortable } from '../util/cancellation.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 const CLOSING_TIME = 200

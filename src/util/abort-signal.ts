@@ -1,5 +1,4 @@
-// How callers stop waiting: by an AbortSignal, which many calls may share, or, inside the cache, by the cheaper
-// Abortable.
+// How the application's calls stop waiting: by an AbortSignal, which many calls may share.
 
 import { AbortError } from '@libp2p/interface'
 import { setMaxListeners } from 'node:events'
@@ -60,31 +59,5 @@ function shareable (signal: AbortSignal): void {
     setMaxListeners(0, signal)
   } catch {
     // not Node's own AbortSignal, so nothing counts its listeners
-  }
-}
-
-/** A caller that may stop asking. An AbortSignal would do, but costs more than a whole remote get should. */
-export interface Abortable {
-  /** Calls back once; immediately if the caller has aborted already. */
-  whenAborted (callback: (reason: Error) => void): void
-}
-
-export class Cancellation implements Abortable {
-  /** Why the caller has stopped asking; undefined = it still asks. */
-  reason: Error | undefined
-  #callbacks: Array<(reason: Error) => void> | undefined
-
-  abort (reason: Error): void {
-    if (this.reason !== undefined) return
-    this.reason = reason
-    const callbacks = this.#callbacks ?? []
-    this.#callbacks = undefined
-    for (const callback of callbacks) callback(reason)
-  }
-
-  whenAborted (callback: (reason: Error) => void): void {
-    if (this.reason !== undefined) callback(this.reason)
-    else if (this.#callbacks === undefined) this.#callbacks = [callback]
-    else this.#callbacks.push(callback)
   }
 }

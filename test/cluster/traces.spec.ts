@@ -2,7 +2,7 @@
 
 import { trace } from '@opentelemetry/api'
 import { expect } from 'chai'
-import { Cancellation } from '../../src/util/abort-signal.js'
+import { Cancellation } from '../../src/util/cancellation.js'
 import { getOn } from '../support/get-on.js'
 import { startAskingEnd } from '../support/asking-end.js'
 import { stopClusters, testNodes } from '../support/clusters.js'

@@ -1,7 +1,7 @@
 // A GET on one stream, as a promise.
 
 import { PendingGet } from '../../src/rpc/pending-get.js'
-import type { Abortable } from '../../src/util/abort-signal.js'
+import type { Abortable } from '../../src/util/cancellation.js'
 import type { GetReceiver } from '../../src/rpc/pending-get.js'
 import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { Requester } from '../../src/rpc/requester.js'

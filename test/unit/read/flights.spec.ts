@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Flights, NOTHING, separately } from '../../../src/read/flights.js'
-import { Cancellation } from '../../../src/util/abort-signal.js'
+import { Cancellation } from '../../../src/util/cancellation.js'
 import { rejection } from '../../support/thrown.js'
 
 describe('a table of flights', () => {

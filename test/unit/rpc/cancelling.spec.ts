@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Cancellation } from '../../../src/util/abort-signal.js'
+import { Cancellation } from '../../../src/util/cancellation.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { plain, startAskingEnd } from '../../support/asking-end.js'
@@ -7,7 +7,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import type { Abortable } from '../../../src/util/abort-signal.js'
+import type { Abortable } from '../../../src/util/cancellation.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 
 const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { CONNECT_TIMEOUT, LEASE } from '../../../src/util/constants.js'
 import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/api/errors.js'
-import { Cancellation } from '../../../src/util/abort-signal.js'
+import { Cancellation } from '../../../src/util/cancellation.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'

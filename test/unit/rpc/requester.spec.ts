@@ -4,7 +4,7 @@ import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUE
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/api/errors.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { PendingGet } from '../../../src/rpc/pending-get.js'
-import { Cancellation } from '../../../src/util/abort-signal.js'
+import { Cancellation } from '../../../src/util/cancellation.js'
 import { plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'

@@ -1,7 +1,7 @@
 // Keeps ten minutes of a cluster's rates: one sample per second since monitoring began, and before that one per ten
 // seconds, from the totals that the members have recorded themselves.
 
-import { NOTHING, Sum, totalOf } from '../../internals.js'
+import { NOTHING, RateSum, totalOf } from '../../internals.js'
 import { sumBy } from './aggregate.js'
 import type { Figures, Rates } from '../../internals.js'
 
@@ -24,7 +24,7 @@ export class History {
   hasNewPast = false
   hasNewCurves = false
   readonly #startedAt = Date.now()
-  readonly #past = Array.from({ length: STEPS }, () => new Sum())
+  readonly #past = Array.from({ length: STEPS }, () => new RateSum())
   readonly #samples: RateSample[] = []
   /** Each member's gets per second, one sample per step. */
   readonly #curves = new Map<string, Curve>()
@@ -124,7 +124,7 @@ export class History {
 
 /** The rates of some members together, between their last two reports. */
 export function ratesOf (members: readonly FiguresPair[]): Rates {
-  const sum = new Sum()
+  const sum = new RateSum()
   for (const { figures, before = figures } of members) {
     const seconds = (figures.process.uptime - before.process.uptime) / 1_000
     if (seconds > 0) sum.add(totalsOf(before), totalsOf(figures), seconds)
@@ -132,7 +132,7 @@ export function ratesOf (members: readonly FiguresPair[]): Rates {
   return sum.done()
 }
 
-function totalsOf (figures: Figures): Parameters<Sum['add']>[1] {
+function totalsOf (figures: Figures): Parameters<RateSum['add']>[1] {
   return { ...totalOf(figures), waits: figures.waits, cached: figures.process.cached }
 }
 

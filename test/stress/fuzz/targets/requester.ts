@@ -1,6 +1,6 @@
 // A whole requester with all kinds of requests open, answered by somebody who means harm.
 
-import { Cancellation } from '../../../../src/util/abort-signal.js'
+import { Cancellation } from '../../../../src/util/cancellation.js'
 import { PendingGet } from '../../../../src/rpc/pending-get.js'
 import { INDEX_BITS } from '../../../../src/rpc/pending-request.js'
 import { startAskingEnd } from '../../../support/asking-end.js'

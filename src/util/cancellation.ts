@@ -1,0 +1,27 @@
+// How callers inside the cache stop waiting.
+
+/** A caller that may stop asking. An AbortSignal would do, but costs more than a whole remote get should. */
+export interface Abortable {
+  /** Calls back once; immediately if the caller has aborted already. */
+  whenAborted (callback: (reason: Error) => void): void
+}
+
+export class Cancellation implements Abortable {
+  /** Why the caller has stopped asking; undefined = it still asks. */
+  reason: Error | undefined
+  #callbacks: Array<(reason: Error) => void> | undefined
+
+  abort (reason: Error): void {
+    if (this.reason !== undefined) return
+    this.reason = reason
+    const callbacks = this.#callbacks ?? []
+    this.#callbacks = undefined
+    for (const callback of callbacks) callback(reason)
+  }
+
+  whenAborted (callback: (reason: Error) => void): void {
+    if (this.reason !== undefined) callback(this.reason)
+    else if (this.#callbacks === undefined) this.#callbacks = [callback]
+    else this.#callbacks.push(callback)
+  }
+}
