@@ -1,7 +1,7 @@
 // When the ring changes, values move to their new owners instead of being loaded again, and nothing removed comes back.
 
 import { expect } from 'chai'
-import { LEASE, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
+import { HAND_OVER_DELAY, LEASE, MISSED_MARGIN, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
 import { json, messagePack } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
@@ -147,6 +147,22 @@ describe('hand-over:', () => {
       release()
       await Promise.all([removed, during])
       for (const group of [a, b, c]) expect(await group.get(key)).to.not.equal('v1')
+    })
+
+    it('a third owner gets nothing from a previous owner that has lost contact with the second', async () => {
+      const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
+      await cluster.setRing([], 'a', 'c')
+      await cluster.setRing(['a'], 'b')
+      const { a, b, c } = await cluster.group({ load: new CountingOrigin().load })
+      const key = cluster.key('b', 'c', 'a')
+      await a.get(key)
+      await cluster.setRing(['b', 'c'], 'a')
+      await sleep(HAND_OVER_DELAY / 2)
+      cluster.isolate('b')
+      await b.remove(key)
+      await sleep(MISSED_MARGIN)
+      await cluster.setRing(['a'], 'c')
+      expect(await c.get(key)).to.equal('v2')
     })
 
     it('a previous owner answers with its value while the new owner can notify it, and not after a removal or without contact', async () => {

@@ -52,6 +52,11 @@ export const mutations: readonly Mutation[] = [
     apply: () => patch(RemovalCheck, 'of', () => () => undefined)
   },
   {
+    name: 'only the removals since the request for a value are checked',
+    scenario: transfers.senderLacksRemoval,
+    apply: () => patch(RemovalCheck, 'begin', original => function (this: RemovalCheck) { return { ...original.call(this), tickets: [] } })
+  },
+  {
     name: 'a value is used after its lease has ended, though no other member has confirmed it',
     scenario: transfers.onlyOtherMemberIsCutOff,
     apply: () => patch(ReplicaLeases, 'confirm', original => async function (this: ReplicaLeases) { return original.call(this, []) })

@@ -83,6 +83,24 @@ export function replacementMeetsRemover (later: readonly string[] = []): Scenari
   }
 }
 
+/**
+ * 1. A process that is alone removes a key; 2. the key gets a new owner, which hears of that removal; 3. the previous
+ * owner, which is cut off from the remover, has not heard of it, and still has the value.
+ */
+export const senderLacksRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [remover] = await world.cluster(1)
+    const { previous, newcomer, keys } = await join(world)
+    await remover.remove(keys)
+    world.cut(remover, previous)
+    await world.wait(MOMENT / 4)
+    await newcomer.join(remover)
+    await world.wait(MOMENT / 4)
+    await newcomer.expectCurrent(newcomer.ownKeys)
+  }
+}
+
 /** 1. A value has a replica; 2. it is removed; 3. its owner dies. */
 export const ownerDiesAfterRemoval: Scenario = {
   guardsAgainst: 'stale read',
