@@ -61,8 +61,8 @@ describe('a folder of format 1', () => {
   }
 
   const unusable: Record<string, [name: string, options: GroupcacheOptions, GroupOptions<unknown>, RegExp]> = {
-    'another codec': ['folder-1', {}, { codec: bytes() }, /cannot take up all values of group .*: they were written by another codec, whose format is/],
-    'another secret': ['folder-1-secret', { secret: 'not the secret of a test vector' }, {}, /takes up no values: it was written with another secret/]
+    'another codec': ['folder-1', {}, { codec: bytes() }, /cannot restore all values of group .*: they were written by another codec, whose format is/],
+    'another secret': ['folder-1-secret', { secret: 'not the secret of a test vector' }, {}, /restores no values: it was written with another secret/]
   }
   for (const [what, [name, options, ofGroups, expected]] of Object.entries(unusable)) {
     it(`begins empty with ${what}, and warns once`, async () => {

@@ -205,7 +205,7 @@ export class SavedValues {
       if (this.#isOver || !this.#init.groups.has(group)) return
       await this.#read(run, group, removed).catch((err: unknown) => {
         if (!this.#hasFailedToRead) {
-          this.#init.warn(`cannot take up all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
+          this.#init.warn(`cannot restore all values of group ${JSON.stringify(group)}: ${messageOf(err)}`)
         }
         this.#hasFailedToRead = true
       })
@@ -260,7 +260,7 @@ export class SavedValues {
      */
     const reported = new Map<string, number>()
     let restorable = NOTHING
-    await this.#orWarn('takes up no values', async () => {
+    await this.#orWarn('restores no values', async () => {
       for (let isLate = false; !isLate && !this.#isOver; await pause(clock, LOOK)) {
         isLate = clock.now() >= end
         const runs = await this.#otherRuns()

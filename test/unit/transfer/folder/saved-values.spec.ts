@@ -473,7 +473,7 @@ describe('values in a folder', () => {
     await (await machine.start({ a: '1' }).run()).stop()
     for (const path of machine.storage.files.keys()) if (path.endsWith('/about')) machine.storage.files.set(path, Buffer.from('nothing'))
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
-    expect(machine.warnings.slice(1)).to.deep.equal(['takes up no values: it was cut off'])
+    expect(machine.warnings.slice(1)).to.deep.equal(['restores no values: it was cut off'])
   })
 
   it('are those used last on a nearly full disk, where the files of the previous process make room', async () => {
