@@ -20,8 +20,8 @@ function keyOf ({ group, key }: KeyErrorInit): string {
   return `${show(key)} of group ${show(group)}`
 }
 
-function causeOf (init: { cause?: unknown }): ErrorOptions | undefined {
-  return init.cause === undefined ? undefined : { cause: init.cause }
+function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
+  return cause === undefined ? undefined : { cause }
 }
 
 /** The message of a thrown value of any type: loaders may throw anything. */
@@ -55,16 +55,7 @@ export function notStarted (): Error {
 }
 
 /** Fields of an error from which web frameworks build the HTTP response. */
-export interface HttpFields {
-  readonly status?: number
-  readonly statusCode?: number
-  /** Whether the client may see the message. */
-  readonly expose?: boolean
-  readonly headers?: object
-  /** Marks errors of `@hapi/boom`; hapi looks for it. */
-  readonly isBoom?: boolean
-  readonly output?: object
-}
+export type HttpFields = Pick<LoadError, 'status' | 'statusCode' | 'expose' | 'headers' | 'isBoom' | 'output'>
 
 /**
  * Reads the HttpFields of a thrown value, inherited ones included (http-errors has those). Sets both `status` and
@@ -72,7 +63,7 @@ export interface HttpFields {
  */
 function httpFieldsOf (thrown: unknown): HttpFields {
   if (typeof thrown !== 'object' || thrown === null) return {}
-  const fields: { -readonly [Name in keyof HttpFields]: HttpFields[Name] } = {}
+  const fields: Record<string, unknown> = {}
   try {
     const { status, statusCode = status, expose, headers } = thrown as Record<string, unknown>
     if (typeof statusCode === 'number') {
@@ -112,8 +103,10 @@ export class LoadError extends Error {
   readonly circle?: LoadCircleError['circle']
   declare readonly status?: number
   declare readonly statusCode?: number
+  /** Whether the client may see the message. */
   declare readonly expose?: boolean
   declare readonly headers?: object
+  /** Marks errors of `@hapi/boom`; hapi looks for it. */
   declare readonly isBoom?: boolean
   declare readonly output?: object
 
@@ -145,7 +138,7 @@ export class LoadCircleError extends Error {
   /** The keys, by group, in the order in which they wait; the first one is the last one as well. */
   readonly circle: ReadonlyArray<{ readonly group: string, readonly key: string }>
 
-  constructor (circle: ReadonlyArray<{ readonly group: string; readonly key: string }>) {
+  constructor (circle: LoadCircleError['circle']) {
     const keys = circle.map(({ group, key }) => `${show(key)} of ${show(group)}`)
     super(`loaders wait for each other in a cycle: ${keys.join(' → ')}`)
     this.circle = circle.map(({ group, key }) => ({ group, key }))
@@ -326,7 +319,7 @@ export class ListenError extends Error {
   /** The addresses that failed, each with its reason. */
   readonly reasons: ReadonlyArray<{ address: string, reason: string }>
 
-  constructor (reasons: ReadonlyArray<{ address: string; reason: string }>, cause: Error) {
+  constructor (reasons: ListenError['reasons'], cause: Error) {
     const failed = reasons.map(({ address, reason }) => `${address}: ${reason}`).join('; ')
     super(`cannot listen at ${failed || `any address: ${cause.message}`}`, { cause })
     this.reasons = reasons

@@ -77,30 +77,32 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   getMany (keys: readonly string[], options?: GetOptions): Promise<V[]> {
-    return traced(GET_MANY, () => this.#getMany<V>(keys, options, 'values'), { group: this.name, keys })
+    return this.#getMany(keys, options, 'values')
   }
 
   getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V>>> {
-    return traced(GET_MANY, () => this.#getMany(keys, options, 'outcomes'), { group: this.name, keys })
+    return this.#getMany(keys, options, 'outcomes')
   }
 
   #getMany<T> (keys: readonly string[], options: GetOptions | undefined, yields: 'values' | 'outcomes'): Promise<T[]> {
     const { reader, settings, clock } = this.#group
-    try {
-      checkKeys(keys)
-      const wait = waitOptions(options)
-      const all = [...keys]
-      // with `clone`, readers may change values, so each occurrence of a key gets its own
-      const distinct = settings.clone === false ? [...new Set(all)] : all
-      const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
-      if (distinct.length === all.length) return getting
-      return getting.then(results => {
-        const byKey = new Map(distinct.map((key, i) => [key, results[i]]))
-        return all.map(key => byKey.get(key) as T)
-      })
-    } catch (err) {
-      return Promise.reject(err)
-    }
+    return traced(GET_MANY, () => {
+      try {
+        checkKeys(keys)
+        const wait = waitOptions(options)
+        const all = [...keys]
+        // with `clone`, readers may change values, so each occurrence of a key gets its own
+        const distinct = settings.clone === false ? [...new Set(all)] : all
+        const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
+        if (distinct.length === all.length) return getting
+        return getting.then(results => {
+          const byKey = new Map(distinct.map((key, i) => [key, results[i]]))
+          return all.map(key => byKey.get(key) as T)
+        })
+      } catch (err) {
+        return Promise.reject(err)
+      }
+    }, { group: this.name, keys })
   }
 
   async getEntry (key: string, options?: GetOptions): Promise<{ value: V, age: number, ttl: number | undefined }> {
@@ -135,7 +137,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
-    const { prefix = '' } = optionsObject<{ prefix?: string | undefined }>('options', options, ['prefix'])
+    const { prefix = '' } = optionsObject('options', options, ['prefix'])
     if (typeof prefix !== 'string') refuse('prefix', 'a string', prefix)
     this.#group.checkOpen()
     yield * keysOf(this.#group, prefix)
@@ -197,7 +199,7 @@ export class GroupHandle<V> implements Group<V> {
     let isOver = false
     return {
       set: async (value, options = {}) => {
-        checkOptions<SetOptions>(options, ['ttl', 'tags', 'wait', 'signal'])
+        checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
         const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options) }
         if (isOver) return false
         isOver = true
@@ -266,7 +268,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async set (key: string, value: V, options: SetOptions = {}): Promise<void> {
     checkKey(key)
-    checkOptions<SetOptions>(options, ['ttl', 'tags', 'wait', 'signal'])
+    checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = this.#valueOptions(key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
@@ -303,7 +305,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Takes the ttl and tags of a value that is set from the options. */
-  #valueOptions (key: string, { ttl, tags }: Pick<SetOptions, 'ttl' | 'tags'>): { ttl: number; tags: string[] } {
+  #valueOptions (key: string, { ttl, tags }: SetOptions): { ttl: number; tags: string[] } {
     return {
       ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random),
       tags: tagsOption('tags', tags)
@@ -339,7 +341,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   #remove (removal: Removal, options: SignalOptions = {}): Promise<void> {
-    checkOptions<SignalOptions>(options, ['signal'])
+    checkOptions(options, ['signal'])
     this.#group.checkOpen()
     return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options.signal))
   }
@@ -397,7 +399,7 @@ export class GroupHandle<V> implements Group<V> {
 
 /** @throws the reason of a signal that is aborted already */
 export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
-  const signal = signalOption(optionsObject<T>('options', options, known).signal)
+  const signal = signalOption(optionsObject('options', options, known).signal)
   if (signal?.aborted === true) throw abortReason(signal)
 }
 

@@ -236,7 +236,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   // ---- members ----
 
   async addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void> {
-    const signal = signalOption(optionsObject<SignalOptions>('options', options, ['signal']).signal)
+    const signal = signalOption(optionsObject('options', options, ['signal']).signal)
     await this.#cluster.admission.add(peer, { signal })
   }
 
@@ -248,12 +248,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await this.#cluster.admission.replace(peers)
   }
 
-  async ready (options: { members: number; ifThere?: boolean | undefined } & SignalOptions): Promise<void> {
-    const known = optionsObject<typeof options>('options', objectOption('options', options), [
-      'members',
-      'ifThere',
-      'signal'
-    ])
+  async ready (options: Parameters<Groupcache['ready']>[0]): Promise<void> {
+    const known = optionsObject('options', objectOption('options', options), ['members', 'ifThere', 'signal'])
     const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
     const signal = signalOption(known.signal)
     const ifThere = booleanOption('ifThere', known.ifThere, false)

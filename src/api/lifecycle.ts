@@ -83,14 +83,9 @@ export class Lifecycle {
     if (this.#phase !== 'stopped') {
       this.#phase = 'stopped'
       this.#isNodeStarting = false
-      this.#ending = this.#end(this.#listening, this.#ending)
+      // waits for earlier steps first: one that finished after the end would leave something behind
+      this.#ending = Promise.allSettled([this.#listening, this.#ending]).then(() => this.#steps.end())
     }
     await this.#ending
-  }
-
-  /** Waits for earlier steps first: one that finished after the end would leave something behind. */
-  async #end (listening = Promise.resolve(), ending = Promise.resolve()): Promise<void> {
-    await Promise.allSettled([listening, ending])
-    await this.#steps.end()
   }
 }

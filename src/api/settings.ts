@@ -24,9 +24,6 @@ import type {
   Discovery,
   GroupcacheInit,
   GroupcacheLog,
-  MembershipInit,
-  RpcInit,
-  HandOverInit,
   Timing,
   TimingPreset
 } from './types/groupcache.js'
@@ -45,11 +42,11 @@ const OPTIONS = {
   discovery: discoveryOption,
   membership: membershipOption,
   rpc: value => {
-    const { timeout } = optionsObject<RpcInit>('rpc', value, ['timeout'])
+    const { timeout } = optionsObject('rpc', value, ['timeout'])
     return { timeout: durationOption('rpc.timeout', timeout, DEFAULT_RPC_TIMEOUT, 10) }
   },
   handOver: value => {
-    const { timeout, maxBytes } = optionsObject<HandOverInit>('handOver', value, ['timeout', 'maxBytes'])
+    const { timeout, maxBytes } = optionsObject('handOver', value, ['timeout', 'maxBytes'])
     return {
       timeout: durationOption('handOver.timeout', timeout, DEFAULT_HAND_OVER_TIMEOUT, 0),
       maxBytes: sizeOption('handOver.maxBytes', maxBytes, { fallback: DEFAULT_HAND_OVER_BYTES, min: 0, integer: false })
@@ -68,7 +65,7 @@ export const INIT_OPTIONS = Object.keys(OPTIONS) as Array<keyof Settings>
 
 /** @throws InvalidParametersError that names the option, what was expected and what was given */
 export function settingsOf (init: GroupcacheInit): Settings {
-  const known = optionsObject<GroupcacheInit>('options', init, INIT_OPTIONS)
+  const known = optionsObject('options', init, INIT_OPTIONS)
   if (known.store === true && known.weight === 0) {
     refuse('weight', 'more than 0 with store: true, which keeps values', 0)
   }
@@ -127,11 +124,12 @@ function zoneOption (zone: unknown): string | undefined {
 }
 
 function folderOption (folder: unknown): string | undefined {
-  if (folder !== undefined && (typeof folder !== 'string' || folder === '' || folder.includes('\0'))) {
+  if (folder === undefined) return undefined
+  if (typeof folder !== 'string' || folder === '' || folder.includes('\0')) {
     refuse('folder', 'the path of a folder, such as /var/cache/shop', folder)
   }
   // expands `~`, because no shell does that for a path from code or from a settings file
-  return folder === undefined ? undefined : untrimmed('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
+  return untrimmed('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
 function weightOption (weight: unknown = 1): number {
@@ -155,8 +153,7 @@ function logOption (log: GroupcacheInit['log']): GroupcacheInit['log'] {
  */
 const FACTORIES: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 
-function discoveryOption (discovery: Discovery[] | undefined): readonly Discovery[] {
-  if (discovery === undefined) return [mdns()]
+function discoveryOption (discovery: Discovery[] = [mdns()]): readonly Discovery[] {
   if (!Array.isArray(discovery) || ![...discovery].every(source => typeof source === 'function')) {
     refuse('discovery', 'an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn)', discovery)
   }
@@ -174,7 +171,7 @@ function membershipOption (membership: GroupcacheInit['membership']): 'manual' |
   if (typeof membership === 'string' && oneOf('membership', membership, ['gossip', 'manual'], 'gossip') === 'manual') {
     return 'manual'
   }
-  const { preset, ...known } = optionsObject<MembershipInit>(
+  const { preset, ...known } = optionsObject(
     'membership',
     typeof membership === 'string' ? undefined : membership,
     ['preset', ...TIMING_OPTIONS]

@@ -39,7 +39,7 @@ const OWN_PORT = { exclusive: true } as object
 
 /** See index.ts. */
 export async function createGroupcache (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache> {
-  const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject<GroupcacheOptions>(
+  const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject(
     'options',
     options,
     [...INIT_OPTIONS, 'listen', 'announce', 'privateKey', 'secret', 'allow', 'metrics']

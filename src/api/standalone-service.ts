@@ -57,11 +57,31 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   }
 
   override start (): Promise<void> {
-    return this.#inTurn(() => this.#startNode())
+    return this.#inTurn(async () => {
+      if (this.libp2p.status !== 'stopped') return
+      try {
+        await this.libp2p.start()
+      } catch (err) {
+        throw listenErrorOf(err) ?? err
+      }
+    })
   }
 
   override stop (): Promise<void> {
-    return this.#inTurn(() => this.#stopNode())
+    return this.#inTurn(async () => {
+      if (this.libp2p.status !== 'started') return
+      // keeps the process running until the node has left the cluster
+      this.#hold.ref()
+      const clearTimers = leftoverTimers(this.#components)
+      await this.libp2p.stop()
+      clearTimers()
+      // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
+      // node:timers/promises recurses forever in Next.js 16.1
+      for (let i = 0; i < QUEUE_TIMERS; i++) {
+        await new Promise<void>(nextRound)
+        await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
+      }
+    })
   }
 
   /** Starts and stops take effect in the order of their calls, whether or not anybody waits for them. */
@@ -72,15 +92,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     return turn
   }
 
-  async #startNode (): Promise<void> {
-    if (this.libp2p.status !== 'stopped') return
-    try {
-      await this.libp2p.start()
-    } catch (err) {
-      throw listenErrorOf(err) ?? err
-    }
-  }
-
   unref (): this {
     this.#hold.unref()
     return this
@@ -89,21 +100,6 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   ref (): this {
     this.#hold.ref()
     return this
-  }
-
-  async #stopNode (): Promise<void> {
-    if (this.libp2p.status !== 'started') return
-    // keeps the process running until the node has left the cluster
-    this.#hold.ref()
-    const clearTimers = leftoverTimers(this.#components)
-    await this.libp2p.stop()
-    clearTimers()
-    // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
-    // node:timers/promises recurses forever in Next.js 16.1
-    for (let i = 0; i < QUEUE_TIMERS; i++) {
-      await new Promise<void>(nextRound)
-      await new Promise<void>(resolve => { setRealTimeout(resolve, 1) })
-    }
   }
 
   /** Ends as a killed process does: without notifying anyone, and with nothing handed over. For tests. */

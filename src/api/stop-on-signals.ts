@@ -42,15 +42,15 @@ export interface Stoppable {
  * @returns a function that removes the signal listeners
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
-  const { signals = SIGNALS, ...ending } = stopOptions(options)
+  const { signals = SIGNALS, server, timeout } = stopOptions(options)
   const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
     all.stopping++
-    const stopping = ending.server === undefined
+    const stopping = server === undefined
       ? node.stop()
-      : Promise.all([endServer(ending), node.handOver?.()]).then(() => node.stop())
+      : Promise.all([endServer(server, timeout), node.handOver?.()]).then(() => node.stop())
     stopping
       .catch((err: unknown) => { warn('GROUPCACHE_STOP_FAILED', `the node could not be stopped: ${String(err)}`) })
       .finally(() => {

@@ -33,7 +33,7 @@ function checkUnusualKey (key: unknown): void {
 /** An options object that may be missing; unknown names are refused, because they are most often typing errors. */
 export function optionsObject<T extends object> (
   what: string,
-  value: unknown,
+  value: T | undefined,
   known: ReadonlyArray<keyof T & string>
 ): T {
   if (value === undefined) return {} as T
@@ -41,10 +41,10 @@ export function optionsObject<T extends object> (
   for (const name of Object.keys(objectOption(what, value))) {
     if (!(known as readonly string[]).includes(name)) refuse(what, `options among ${known.join(', ')}`, name)
   }
-  return value as T
+  return value
 }
 
-export function objectOption (what: string, value: unknown): object {
+export function objectOption<T> (what: string, value: T): T & object {
   if (value === null || typeof value !== 'object' || Array.isArray(value)) refuse(what, 'an object', value)
   return value
 }

@@ -39,20 +39,16 @@ export interface StopOptions {
 
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
-  const known = optionsObject<StopOptions>('options', Array.isArray(options) ? { signals: options } : options, [
-    'signals',
-    'server',
-    'timeout'
-  ])
+  const given = Array.isArray(options) ? { signals: options } : options as StopOptions
+  const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'timeout'])
   const isServer =
     known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
   if (!isServer) refuse('server', 'a web server, as app.listen() returns it', known.server)
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
 
-/** Has the server answer the requests that it has, and take no more. Does nothing without a server. */
-export async function endServer ({ server, timeout }: StopOptions & { timeout: number }): Promise<void> {
-  if (server === undefined) return
+/** Has the server answer the requests that it has, and take no more. */
+export async function endServer (server: NonNullable<StopOptions['server']>, timeout: number): Promise<void> {
   // a client that keeps its connection open would otherwise keep sending requests
   server.prependListener('request', ({ httpVersionMajor }, response) => {
     if (httpVersionMajor < 2) response.setHeader('connection', 'close')

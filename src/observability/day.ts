@@ -24,10 +24,7 @@ export class Day {
 
   /** Records the minute that has just passed. */
   add (rates: Rates): void {
-    this.bytes = Buffer.concat([
-      this.bytes.subarray(Math.max(0, this.bytes.length + ROW - MAX_DAY_BYTES)),
-      encode([rates])
-    ])
+    this.bytes = Buffer.concat([this.bytes, encode([rates])]).subarray(-MAX_DAY_BYTES)
   }
 
   /** Adds the day of a member that leaves; this member reports both from now on. */
@@ -58,9 +55,8 @@ function add (a: Rates | undefined, b: Rates | undefined): Rates | undefined {
 }
 
 function encode (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
-  const kept = minutes.slice(-MINUTES)
-  const bytes = Buffer.alloc(kept.length * ROW)
-  for (const [i, rates] of kept.entries()) {
+  const bytes = Buffer.alloc(minutes.length * ROW)
+  for (const [i, rates] of minutes.entries()) {
     for (const [j, name] of COLUMNS.entries()) bytes.writeUInt16BE(codeOf(rates?.[name] ?? null), i * ROW + 2 * j)
   }
   return bytes

@@ -6,7 +6,7 @@
 // after a death counts as the dead member's replacement for a while.
 
 import type { Clock } from '../util/clock.js'
-import type { MemberEvent } from '../rpc/wire/figures.js'
+import type { MemberEvent, News } from '../rpc/wire/figures.js'
 import { dropOldest } from '../util/limits.js'
 
 const MAX_EVENTS = 60
@@ -154,7 +154,7 @@ export class MemberEvents {
     return missing
   }
 
-  report (): { events: MemberEvent[], missing: Array<Omit<MemberEvent, 'kind'>> } {
+  report (): Pick<News, 'events' | 'missing'> {
     const now = this.#clock.now()
     const reported = ({ displayName: name, id, at }: SeenMember): Omit<MemberEvent, 'kind'> => ({
       name,

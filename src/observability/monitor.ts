@@ -8,30 +8,15 @@ import { NodeFigures } from './node-figures.js'
 import { NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
 import type { Member } from '../api/types/group.js'
-import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
-import type { Cluster } from '../cluster/cluster.js'
 import type { RingCore } from '../cluster/ring-core.js'
-import type { CacheGroup } from '../read/cache-group.js'
 import type { StaleAnswers } from '../read/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
-import type { NodeMemory } from '../store/node-memory.js'
-import type { Logger, Metrics } from '@libp2p/interface'
+import type { Monitored } from './node-figures.js'
 
 /** Least milliseconds between two warnings that a group serves stale values: a source may fail on and off. */
 const STALE_WARNING_INTERVAL = 60_000
 /** Milliseconds that a leaving member waits for another one to accept its chart history. */
 const HISTORY_TIMEOUT = 1_000
-
-interface Monitored {
-  cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
-  settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
-  groups: ReadonlyMap<string, CacheGroup<unknown>>
-  memory: NodeMemory
-  /** A function, because the cluster is built after its monitor. */
-  cluster: () => Cluster
-  metrics: Metrics | undefined
-  log: Logger
-}
 
 export class Monitor {
   readonly log: OperatorLog
@@ -42,12 +27,11 @@ export class Monitor {
   #isLeaving = false
 
   constructor (node: Monitored) {
-    const { settings, cluster, metrics } = node
+    const { settings, metrics } = node
     this.#node = node
     this.log = new OperatorLog({ ...settings, clock: systemClock })
     this.figures = new NodeFigures({
       ...node,
-      members: () => cluster().view.size,
       clock: systemClock,
       onSample: groups => { this.log.groups(groups) }
     })

@@ -11,11 +11,14 @@ import { RateSum, totalOf } from './rates.js'
 import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL } from './recent.js'
 import { Usage } from './usage/usage.js'
 import type { GroupStats } from '../api/types/group.js'
+import type { Groupcache, GroupcacheLog } from '../api/types/groupcache.js'
+import type { Cluster } from '../cluster/cluster.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { Figures, FiguresQuestion, GroupFigures, PastFigures } from '../rpc/wire/figures.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { Clock } from '../util/clock.js'
 import type { RecentlyServed } from './recent.js'
+import type { Logger, Metrics } from '@libp2p/interface'
 
 /** A timer that is this many milliseconds late means that the process stalled. */
 const STALL = 1_000
@@ -41,11 +44,18 @@ const RUNTIME =
       ? `Deno ${process.versions.deno}`
       : `Node.js ${process.versions.node}`
 
-interface NodeFiguresInit {
+export interface Monitored {
+  cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
+  settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
   groups: ReadonlyMap<string, CacheGroup<unknown>>
   memory: NodeMemory
-  /** How many members this node sees. */
-  members: () => number
+  /** A function, because the cluster is built after its monitor. */
+  cluster: () => Cluster
+  metrics: Metrics | undefined
+  log: Logger
+}
+
+interface NodeFiguresInit extends Monitored {
   clock: Clock
   /** Called every few seconds with the figures of each group. */
   onSample: (groups: readonly GroupReport[]) => void
@@ -98,7 +108,7 @@ export class NodeFigures {
 
   /** Answers a member whose live page is open. */
   report ({ past, news = false, day = false, keys }: FiguresQuestion): Figures {
-    const { groups, memory, members, clock } = this.#init
+    const { groups, memory, cluster, clock } = this.#init
     const { usage, events } = this
     const now = clock.now()
     this.#watchedUntil = now + WATCHED_FOR
@@ -120,7 +130,7 @@ export class NodeFigures {
         cached: memory.bytes,
         maxBytes: memory.maxBytes,
         rss: this.#rss,
-        members: members(),
+        members: cluster().view.size,
         delay: Math.max(...this.#delays),
         cpu: (user + system) / 1_000,
         recentSlow: usage.waits.slow - (this.#slow[0] ?? 0),

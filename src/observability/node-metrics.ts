@@ -10,19 +10,11 @@ import * as messages from '../rpc/messages/all.js'
 import { VERSION } from '../util/constants.js'
 import type { GroupStats } from '../api/types/group.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
-import type { Cluster } from '../cluster/cluster.js'
 import type { GroupFigures } from '../rpc/wire/figures.js'
-import type { NodeFigures } from './node-figures.js'
+import type { Monitored, NodeFigures } from './node-figures.js'
 import type { LoadOutcome, Observer } from './tracing.js'
-import type { CounterGroup, Histogram, HistogramGroup, Metrics } from '@libp2p/interface'
+import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
-
-/** What the metrics are read from. */
-interface Measured {
-  settings: { cluster: string, weight: number }
-  memory: { readonly maxBytes: number }
-  cluster: () => Cluster
-}
 
 type GroupNumbers = GroupStats & Omit<GroupFigures, 'name' | 'slowest' | 'failure'>
 type MetricTable = Partial<Record<keyof GroupNumbers, [name: string, help: string]>>
@@ -79,7 +71,6 @@ const REQUEST_BUCKETS = [
 export class NodeMetrics implements Observer {
   readonly #ownerLoads: HistogramGroup
   readonly #fallbackLoads: HistogramGroup
-  readonly #waits: Histogram
   readonly #requests: HistogramGroup
   readonly #requestErrors: CounterGroup
   readonly #memberEvents: CounterGroup
@@ -87,7 +78,7 @@ export class NodeMetrics implements Observer {
   /** The last progress of the hand-over that is running. */
   #progress: MetricValues = {}
 
-  constructor (metrics: Metrics, figures: NodeFigures, { settings, memory, cluster }: Measured) {
+  constructor (metrics: Metrics, figures: NodeFigures, { settings, memory, cluster }: Monitored) {
     const helps = new Map<string, string>()
     /** The arguments with which a metric is registered. */
     const named = <T>(name: string, help: string, options: T): [string, T & { help: string }] => {
@@ -189,7 +180,7 @@ export class NodeMetrics implements Observer {
       LOAD_BUCKETS,
       OUTCOMES
     )
-    this.#waits = metrics.registerHistogram(
+    const waits = metrics.registerHistogram(
       ...named('groupcache_get_wait_seconds', 'Duration of the calls that had to wait for a load or another member.', {
         buckets: LOAD_BUCKETS
       })
@@ -220,7 +211,7 @@ export class NodeMetrics implements Observer {
       ['offered', 'taken']
     )
     figures.usage.waits.onWait = ms => {
-      this.#waits.observe(ms / 1_000)
+      waits.observe(ms / 1_000)
     }
     // libp2p's interface can express neither help texts with spaces, nor how the gauges of workers are combined
     for (const registry of prometheusOf(this.#requests)?.registers ?? []) {

@@ -24,7 +24,6 @@ interface OperatorLogInit {
   /** False = no log; undefined = Node.js warnings. */
   log: GroupcacheLog | false | undefined
   clock: Clock
-  emitWarning?: (message: string, options: { type: string, code: string }) => void
 }
 
 type LogLevel = 'info' | 'warn'
@@ -62,7 +61,6 @@ export class OperatorLog {
     owners = members
   ): void {
     const { displayName: name = member.name, peerId, multiaddrs = [], weight } = member
-    const count = counted(members, 'member', 'members')
     const log = (level: LogLevel, code: string, text: string): void => {
       // not show(), which would not print the long name of a pod
       this.#log(level, code, `member ${JSON.stringify(name)} ${text}`, {
@@ -86,7 +84,7 @@ export class OperatorLog {
       const text = replaced.name === name
         ? `is back after ${ago}`
         : `replaces ${JSON.stringify(replaced.name)}, which died ${ago} ago`
-      log('info', 'GROUPCACHE_MEMBER_BACK', `${text}: ${count}`)
+      log('info', 'GROUPCACHE_MEMBER_BACK', `${text}: ${counted(members, 'member', 'members')}`)
     }
   }
 
@@ -109,9 +107,9 @@ export class OperatorLog {
 
   /** Logs a change in the answers that callers get. If the log is off, emits a Node.js warning instead. */
   always (level: LogLevel, code: string, line: string, fields?: LogFields): void {
-    const { log, cluster, emitWarning = process.emitWarning.bind(process) } = this.#init
+    const { log, cluster } = this.#init
     const emit = (): void => {
-      emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })
+      process.emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })
     }
     if (log === undefined || log === false) {
       emit()

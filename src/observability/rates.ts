@@ -22,22 +22,14 @@ export interface Rates {
 }
 
 const NAMES = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors'] as const
+const ZERO = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0 }
 /** The rates of a time without gets. */
-export const NOTHING: Rates = {
-  gets: 0,
-  hits: 0,
-  loads: 0,
-  loadErrors: 0,
-  peerErrors: 0,
-  cached: 0,
-  median: null,
-  p99: null
-}
+export const NOTHING: Rates = { ...ZERO, cached: 0, median: null, p99: null }
 
 export type Totals = Record<typeof NAMES[number], number>
 
 export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
-  const total = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0 }
+  const total = { ...ZERO }
   for (const { gets, mainHits, hotHits, loads, loadErrors, unreached } of groups) {
     total.gets += gets
     total.hits += mainHits + hotHits

@@ -4,6 +4,7 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
+import type { Channel } from 'node:diagnostics_channel'
 
 /** A get by a caller in this process. */
 export interface GetTrace {
@@ -30,9 +31,9 @@ interface LoadTrace {
 /** The W3C trace context that travels with a request. A context of more than 1,024 bytes is not sent. */
 export interface Carrier { traceparent?: string, tracestate?: string }
 
-/** A request for values, at the member that asks. */
+/** A request for values, at the member that asks or at the one that is asked. */
 export interface RpcTrace {
-  /** The id of the member that is asked. */
+  /** The id of the other member. */
   readonly peer: string
   readonly group: string
   /** The first key. */
@@ -40,16 +41,13 @@ export interface RpcTrace {
   /** All keys, if there are several. */
   readonly keys?: readonly string[]
   readonly ask: string
-  /** Subscribers to `start` fill this in. */
+  /** Subscribers to `start` fill this in at the member that asks; at the other it holds what came with the request. */
   readonly carrier: Carrier
 }
 
 export function traceOf (peer: string, group: string, keys: readonly string[], ask: string, carrier = {}): RpcTrace {
   return { peer, group, key: keys[0] as string, ...(keys.length > 1 && { keys }), ask, carrier }
 }
-
-/** A request for values, at the member that is asked. `carrier` holds the context that came with it. */
-export type ServeTrace = RpcTrace
 
 /** A removal or a `set`, which applies to all members. */
 export interface RemoveTrace {
@@ -59,32 +57,21 @@ export interface RemoveTrace {
   readonly tag?: string
 }
 
-interface TraceChannel<T> {
-  readonly hasSubscribers: boolean
-  publish (trace: T): void
-  subscribe (listener: (trace: unknown) => void): void
-  unsubscribe (listener: (trace: unknown) => void): void
-}
-
 /**
  * Node's TracingChannel. Declared here because versions of `@types/node` differ in the order of its type parameters.
  */
 export interface TraceChannels<T extends object> extends Readonly<
-  Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', TraceChannel<T>>
+  Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', Channel>
 > {
   tracePromise<R>(work: () => Promise<R>, trace: T): Promise<R>
 }
 
-function channelOf<T extends object> (name: string): TraceChannels<T> {
-  return tracingChannel(name)
-}
-
-export const GET = channelOf<GetTrace>('groupcache:get')
-export const GET_MANY = channelOf<GetManyTrace>('groupcache:getMany')
-export const LOAD = channelOf<LoadTrace>('groupcache:load')
-export const RPC = channelOf<RpcTrace>('groupcache:rpc')
-export const SERVE = channelOf<ServeTrace>('groupcache:serve')
-export const REMOVE = channelOf<RemoveTrace>('groupcache:remove')
+export const GET: TraceChannels<GetTrace> = tracingChannel('groupcache:get')
+export const GET_MANY: TraceChannels<GetManyTrace> = tracingChannel('groupcache:getMany')
+export const LOAD: TraceChannels<LoadTrace> = tracingChannel('groupcache:load')
+export const RPC: TraceChannels<RpcTrace> = tracingChannel('groupcache:rpc')
+export const SERVE: TraceChannels<RpcTrace> = tracingChannel('groupcache:serve')
+export const REMOVE: TraceChannels<RemoveTrace> = tracingChannel('groupcache:remove')
 
 /**
  * A subscriber to `start` may put a wrapper on a trace under this key; the work then runs inside the wrapper. (Versions

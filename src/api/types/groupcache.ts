@@ -193,8 +193,8 @@ export interface GroupcacheInit {
   handOver?: HandOverInit | undefined
   /**
    * A folder in which values outlive a restart of the whole cluster. `stop()` writes the values there that it cannot
-   * hand to another member, and the next processes restore the values of their own keys. Processes of one machine share
-   * it. `handOver` limits how long that takes, and how much is kept.
+   * hand to another member, and the next processes restore the values of their own keys. All members of the cluster
+   * must share it. `handOver` limits how long that takes, and how much is kept.
    *
    * @default none: when the last member stops, its values are gone
    */

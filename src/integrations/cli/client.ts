@@ -28,8 +28,8 @@ const NOT_IN_HEADERS = /[^\t -~\x80-\xff]/
 export async function clientOf ({ flags }: Parsed, { env, signal }: Shell): Promise<Client & { status: Status }> {
   const token = (await secretsIn('token', flags, env))[0]?.trim()
   const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
-  const parsed = URL.canParse(url) ? new URL(url) : undefined
-  if (parsed === undefined || !/^https?:$/.test(parsed.protocol)) {
+  const parsed = URL.parse(url)
+  if (parsed === null || !/^https?:$/.test(parsed.protocol)) {
     const masked = url.replace(/^(\w+:\/\/)?.*@/s, '$1…@')
     throw new CliError(`--url: expected a URL such as ${DEFAULT_URL}, got ${JSON.stringify(masked)}`)
   }

@@ -2,7 +2,7 @@
 
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../util/units.js'
 import { CliError } from './cli-error.js'
-import { readText } from './files.js'
+import { readBytes, unicodeText } from './files.js'
 import type { Units } from '../../util/units.js'
 import type { Parsed, Shell } from './command.js'
 
@@ -57,7 +57,7 @@ export class Config {
   /** @param parse - returns undefined for a value of the wrong type */
   #read<T> (name: string, expected: string, parse: (value: unknown) => T | undefined): T | undefined {
     // in JSON, null leaves an option unset
-    const [value] = this.#sources.flatMap(source => (source[name] ?? null) === null ? [] : [source[name]])
+    const value = this.#sources.find(source => (source[name] ?? null) !== null)?.[name]
     if (value === undefined) return undefined
     const parsed = parse(value)
     if (parsed === undefined) throw new CliError(`${name}: expected ${expected}, got ${JSON.stringify(value)}`)
@@ -78,7 +78,10 @@ export function fromEnvironment (env: Shell['env'], names: string[]): Parsed['fl
 
 /** @throws CliError */
 export async function fromFile (file: string, names: string[]): Promise<Record<string, unknown>> {
-  const text = await readText(file, 'config')
+  const text = unicodeText(await readBytes(file, 'config'))
+  if (text === undefined) {
+    throw new CliError(`--config: ${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
+  }
   if (text.trim() === '') throw new CliError(`--config: ${file} is empty`)
   let options: unknown
   try {

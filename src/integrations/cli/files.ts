@@ -10,13 +10,6 @@ export function readBytes (file: string, flag: string): Promise<Buffer> {
   return readFile(file).catch((err: Error) => { throw new CliError(`--${flag}: ${err.message}`) })
 }
 
-/** @throws CliError */
-export async function readText (file: string, flag: string): Promise<string> {
-  const text = unicodeText(await readBytes(file, flag))
-  if (text !== undefined) return text
-  throw new CliError(`--${flag}: ${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
-}
-
 /** The text of a file in UTF-8 or UTF-16; undefined for any other encoding. */
 export function unicodeText (bytes: Buffer): string | undefined {
   const [first, second] = bytes

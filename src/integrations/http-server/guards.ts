@@ -1,7 +1,7 @@
 // Decides which requests the HTTP server accepts. The checks run before the handlers, in the order of this file.
 
 import { bodyLimit } from 'hono/body-limit'
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { hash, timingSafeEqual } from 'node:crypto'
 import { isIP } from 'node:net'
 import { ASSET_PATHS } from './assets.js'
 import { HttpError } from './http-error.js'
@@ -83,7 +83,7 @@ function checkSite (c: RequestContext, { groups }: ServerSettings): void {
   const site = c.req.header('sec-fetch-site')
   // prefers Sec-Fetch-Site, because a proxy in front may change Host; over plain http a browser sends only Origin
   const isForeign = site === undefined
-    ? origin !== undefined && hostIn(origin) !== c.env.incoming.headers.host?.toLowerCase()
+    ? origin !== undefined && URL.parse(origin)?.host !== c.env.incoming.headers.host?.toLowerCase()
     : site !== 'same-origin' && site !== 'none'
   if (!isForeign || LINKED_PATHS.includes(c.req.path)) return
   const group = groups.get(decodeURIComponent(/^\/v1\/([^/:]+)\//.exec(c.req.path)?.[1] ?? ''))
@@ -99,7 +99,7 @@ function checkToken (c: RequestContext, { token, isLoopback }: ServerSettings, w
   wrongTokens.check(c)
   if (sent !== undefined) {
     // digests have the same length, and do not reveal how much of a token was right
-    if (timingSafeEqual(digest(sent), digest(token))) return
+    if (timingSafeEqual(hash('sha256', sent, 'buffer'), hash('sha256', token, 'buffer'))) return
     wrongTokens.count(c)
   }
   c.header('WWW-Authenticate', 'Bearer')
@@ -109,12 +109,4 @@ function checkToken (c: RequestContext, { token, isLoopback }: ServerSettings, w
 
 function isRead ({ req }: RequestContext): boolean {
   return ['GET', 'HEAD', 'OPTIONS'].includes(req.method) || (req.method === 'POST' && READS.test(req.path))
-}
-
-function digest (text: string): Buffer {
-  return createHash('sha256').update(text).digest()
-}
-
-function hostIn (origin: string): string | undefined {
-  return URL.canParse(origin) ? new URL(origin).host : undefined
 }

@@ -133,7 +133,7 @@ const KNOWN = [
   'keepAliveTimeout',
   'showValues',
   'metrics'
-] as const satisfies ReadonlyArray<keyof SideDoorOptions>
+] as const
 const KNOWN_OF_GROUP = [
   'origin',
   'ttl',
@@ -142,11 +142,11 @@ const KNOWN_OF_GROUP = [
   'staleIfError',
   'timeout',
   'maxBytes'
-] as const satisfies ReadonlyArray<keyof SideDoorGroup>
+] as const
 
 /** @throws InvalidParametersError naming the option, what was expected and what it got */
 export function serverSettings (options: SideDoorOptions): ServerSettings {
-  const known = optionsObject<SideDoorOptions>('options', objectOption('options', options), KNOWN)
+  const known = optionsObject('options', objectOption('options', options), KNOWN)
   objectOption('cache', known.cache)
   const host = hostOption(known.host)
   const token = tokenOption(known.token)
@@ -173,7 +173,7 @@ export function serverSettings (options: SideDoorOptions): ServerSettings {
 }
 
 /** Whether a `Host` header has a name that this server is known by. A client may have made up any other name. */
-export function isOwnHost ({ allowedHosts }: Pick<ServerSettings, 'allowedHosts'>, header: string): boolean {
+export function isOwnHost ({ allowedHosts }: ServerSettings, header: string): boolean {
   const host = header.toLowerCase().replace(/:\d+$/, '')
   return allowedHosts.has(host) || isLoopbackHost(host) || host.endsWith('.localhost')
 }
@@ -182,8 +182,7 @@ export function isLoopbackHost (host: string): boolean {
   return host === 'localhost' || host === '::1' || host === '[::1]' || /^127(\.\d{1,3}){3}$/.test(host)
 }
 
-function hostOption (host: unknown): string {
-  if (host === undefined) return '127.0.0.1'
+function hostOption (host: unknown = '127.0.0.1'): string {
   if (typeof host !== 'string' || !/^[\w.:[\]-]+$/.test(host)) {
     refuse('host', 'an address or a name such as 127.0.0.1', host)
   }
@@ -201,16 +200,15 @@ function tokenOption (token: unknown): string | undefined {
   return token
 }
 
-function hostsOption (hosts: unknown): ReadonlySet<string> {
-  if (hosts === undefined) return new Set()
+function hostsOption (hosts: unknown = []): ReadonlySet<string> {
   if (!Array.isArray(hosts) || !hosts.every(host => typeof host === 'string' && /^[\w.-]+$/.test(host))) {
     refuse('allowedHosts', 'an array of host names without ports', hosts)
   }
   return new Set(hosts.map((host: string) => host.toLowerCase()))
 }
 
-function groupsOption (groups: unknown): ServerSettings['groups'] {
-  const entries = Object.entries(groups === undefined ? { default: {} } : objectOption('groups', groups))
+function groupsOption (groups: unknown = { default: {} }): ServerSettings['groups'] {
+  const entries = Object.entries(objectOption('groups', groups))
   if (entries.length === 0) throw new InvalidParametersError('groups: expected at least one group, got none')
   return new Map(
     entries.map(([name, options]) => [
@@ -233,7 +231,7 @@ function ttlOption (what: string, value: unknown, fallback: number): number | 'h
 }
 
 function groupOption (what: string, options: unknown): ServedGroupSettings {
-  const known = optionsObject<SideDoorGroup>(what, options ?? null, KNOWN_OF_GROUP)
+  const known = optionsObject<SideDoorGroup>(what, objectOption(what, options ?? null), KNOWN_OF_GROUP)
   if (known.origin !== undefined) checkTemplate(known.origin)
   return {
     origin: known.origin,

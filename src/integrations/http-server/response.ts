@@ -6,9 +6,10 @@ import { valueOf } from './headers.js'
 import { endBody, streamOf } from './origin/body.js'
 import { MAX_SECONDS } from './origin/freshness.js'
 import type { KeyRequest } from './context.js'
-import type { ProxyRequest, ProxyResponse } from './origin/origin-group.js'
+import type { ProxyResponse } from './origin/origin-group.js'
+import type { OriginRequest } from './origin/request.js'
 
-export function respond ({ c, served, key }: KeyRequest, request: ProxyRequest, response: ProxyResponse): Response {
+export function respond ({ c, served, key }: KeyRequest, request: OriginRequest, response: ProxyResponse): Response {
   const { status, body } = response
   const headers = headersOf(response)
   const location = valueOf(response.headers, 'location')

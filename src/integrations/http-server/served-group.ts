@@ -8,8 +8,8 @@ import { OriginGroup, observedGet } from './origin/origin-group.js'
 import type { Group } from '../../api/types/group.js'
 import type { Envelope } from './envelope.js'
 import type { ServedGroupSettings, ServerSettings } from './options.js'
-import type { ProxyRequest, ProxyResponse } from './origin/origin-group.js'
-import type { AskOrigin } from './origin/request.js'
+import type { ProxyResponse } from './origin/origin-group.js'
+import type { AskOrigin, OriginRequest } from './origin/request.js'
 
 export interface ServedGroup {
   group: Group<unknown>
@@ -73,7 +73,7 @@ export function storeGroup (group: Group<unknown>): ServedGroup {
   return { group, isWritable: true, responseOf }
 }
 
-export async function getResponse (served: ServedGroup, key: string, request: ProxyRequest): Promise<ProxyResponse> {
+export async function getResponse (served: ServedGroup, key: string, request: OriginRequest): Promise<ProxyResponse> {
   if (served.origin !== undefined) return served.origin.get(key, request)
   const { value, found } = observedGet(served.group, key, { timeout: request.timeout, signal: request.signal })
   const response = served.responseOf(await value)

@@ -1,6 +1,6 @@
 // Handles a request for the value of one key: GET, PUT and DELETE, and other methods, which go to the origin.
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { mayChange } from './conditions.js'
 import { encodeEnvelope } from './envelope.js'
 import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.js'
@@ -11,7 +11,7 @@ import { sendInterim } from './origin/interim.js'
 import { respond } from './response.js'
 import { getResponse } from './served-group.js'
 import type { GroupRequest, KeyRequest } from './context.js'
-import type { ProxyRequest } from './origin/origin-group.js'
+import type { OriginRequest } from './origin/request.js'
 
 /** Headers of a PUT that are stored with its body. */
 const BODY_HEADERS = /^content-(?!length|range|security)/
@@ -41,8 +41,9 @@ export async function putValue (request: KeyRequest): Promise<void> {
   if (!isWritable || server.internals.refusesBytes(group.name)) {
     throw new HttpError(405, 'MethodNotAllowed', 'only the application sets the values of this group')
   }
-  const sent = endToEnd(c.req.raw.headers)
-  const { directives, expires } = directivesOf(c.req.raw.headers)
+  const { headers } = c.req.raw
+  const sent = endToEnd(headers)
+  const { directives, expires } = directivesOf(headers)
   const notStored = (message: string): Error => new HttpError(400, 'NotKept', message)
   // fetch() adds no-cache to a conditional request by itself, and Pragma with it
   if (directives.has('no-store') || directives.has('private') || (directives.has('no-cache') && !('pragma' in sent))) {
@@ -75,11 +76,11 @@ export async function putValue (request: KeyRequest): Promise<void> {
     headers: {
       'content-type': 'application/octet-stream',
       ...Object.fromEntries(Object.entries(sent).filter(([name]) => BODY_HEADERS.test(name))),
-      etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`
+      etag: `"${hash('sha256', body, 'base64url').slice(0, 22)}"`
     },
     body
   })
-  await conditionally(request, () => group.set(key, value, { ttl: fresh, tags: tagsOf(c.req.raw.headers) }))
+  await conditionally(request, () => group.set(key, value, { ttl: fresh, tags: tagsOf(headers) }))
 }
 
 export function deleteValue (request: KeyRequest): Promise<void> {
@@ -91,8 +92,8 @@ async function conditionally ({ server, c, served, key }: KeyRequest, change: ()
   const sent = endToEnd(c.req.raw.headers)
   if (!('if-match' in sent || 'if-none-match' in sent)) return change()
   // locks a hash, because group name and key together may exceed the longest key
-  const hash = createHash('sha256').update(`${served.group.name}\0${key}`).digest('base64url')
-  const lock = await server.locks.claim(hash, { timeout: server.timeout })
+  const name = hash('sha256', `${served.group.name}\0${key}`, 'base64url')
+  const lock = await server.locks.claim(name, { timeout: server.timeout })
   try {
     const { status, headers } = served.responseOf(await served.group.get(key))
     if (!mayChange(sent, status < 400 ? headers : undefined)) {
@@ -105,7 +106,7 @@ async function conditionally ({ server, c, served, key }: KeyRequest, change: ()
 }
 
 /** Turns a client's request into the one that this proxy passes on. */
-export function proxyRequestOf ({ server, c }: GroupRequest): ProxyRequest {
+export function proxyRequestOf ({ server, c }: GroupRequest): OriginRequest {
   const { incoming } = c.env
   const { method, headers, signal } = c.req.raw
   // if this server has a token, `Authorization` is for it and not for the origin
@@ -121,7 +122,7 @@ export function proxyRequestOf ({ server, c }: GroupRequest): ProxyRequest {
 }
 
 /** As {@link proxyRequestOf}. @throws HttpError if the request has passed through this group before */
-function withoutLoop (request: GroupRequest): ProxyRequest {
+function withoutLoop (request: GroupRequest): OriginRequest {
   const { server, served: { origin } } = request
   const proxied = proxyRequestOf(request)
   const loop = valueOf(proxied.headers, 'cdn-loop')

@@ -239,7 +239,7 @@ export class KeyvGroupcache extends EventEmitter {
     const held = isOther ? undefined : this.#take(id)
     const since = held?.since ?? this.#abandoned.get(id)
     const ttl = expiry === undefined || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
-    const options = { tags: tagsOf(this.#namespaceOf(key)), ...(ttl === undefined ? {} : { ttl }) }
+    const options = { tags: tagsOf(this.#namespaceOf(key)), ttl }
     this.#timedOut.delete(id)
     this.#abandoned.delete(id)
     if (since !== undefined) this.#durations.set(id, performance.now() - since)

@@ -61,9 +61,11 @@ export async function builtPage (
   const found =
     (path === key ? undefined : await pageIn(serverDistDir, key, key, context)) ??
     (await pageIn(join(serverDistDir, folder), path, key, context))
-  return found === undefined || found.cacheControl !== undefined
-    ? found
-    : { ...found, cacheControl: await builtLifetime(serverDistDir, path) }
+  if (found === undefined || found.cacheControl !== undefined) return found
+  // the build's manifest has the lifetime, if it lists the page
+  const route = (await buildOf(serverDistDir)).routes?.[path === '/index' ? '/' : path]
+  const cacheControl = route && { revalidate: route.initialRevalidateSeconds, expire: route.initialExpireSeconds }
+  return { ...found, cacheControl }
 }
 
 async function pageIn (
@@ -107,15 +109,6 @@ async function pageIn (
   const segmentData =
     segmentPaths === undefined ? undefined : new Map(segments.filter(([, bytes]) => bytes !== undefined))
   return found({ html: body.toString(), rscData, postponed, segmentData })
-}
-
-/** The lifetime of a page according to the build's manifest; undefined if the page is not listed. */
-async function builtLifetime (serverDistDir: string, path: string): Promise<CacheControl | undefined> {
-  const { routes } = await buildOf(serverDistDir)
-  const route = routes?.[path === '/index' ? '/' : path]
-  return route === undefined
-    ? undefined
-    : { revalidate: route.initialRevalidateSeconds, expire: route.initialExpireSeconds }
 }
 
 /** @returns undefined if the file does not exist */

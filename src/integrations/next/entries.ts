@@ -9,8 +9,8 @@ import { LRUCache } from 'lru-cache'
 import { messageOf } from '../../api/errors.js'
 import { systemClock, within } from '../../util/clock.js'
 import { warn } from '../../util/warnings.js'
-import type { Claim, Group } from '../../api/types/group.js'
-import type { Groupcache, GroupcacheInit } from '../../api/types/groupcache.js'
+import type { Claim, Group, Size } from '../../api/types/group.js'
+import type { Groupcache } from '../../api/types/groupcache.js'
 import type { Timer } from '../../util/clock.js'
 import type { Revalidations } from './revalidations.js'
 
@@ -97,11 +97,7 @@ export class Entries {
   /** Milliseconds that the last entry of each category took. */
   readonly #durations = new LRUCache<string, number>({ max: MAX_CATEGORIES })
 
-  constructor (
-    cache: Groupcache,
-    revalidations: Revalidations,
-    { maxBytes }: Pick<GroupcacheInit, 'maxBytes'> = {}
-  ) {
+  constructor (cache: Groupcache, revalidations: Revalidations, maxBytes?: Size) {
     this.#group = cache.group('next entries', { maxBytes })
     this.#revalidations = revalidations
   }
@@ -146,7 +142,7 @@ export class Entries {
       pending?.at ??
       this.#revalidations.now(since)
     try {
-      await this.#store(key, { ...entry, madeAt: at, took }, ttl === undefined ? {} : { ttl })
+      await this.#store(key, { ...entry, madeAt: at, took }, ttl)
       // the entry was stored after all: shorten the ttl of the marker that keeps others from waiting for it
       if (pending?.unfilledClaim !== undefined) {
         await this.#group.set(pending.unfilledClaim, true, { ttl: MADE_TTL, wait: 'owner' })
@@ -196,11 +192,11 @@ export class Entries {
    * An entry that was begun earlier never replaces one begun later: only one process at a time compares with the stored
    * entry and replaces it.
    */
-  async #store (key: string, entry: Stamped, options: { ttl?: number }): Promise<void> {
+  async #store (key: string, entry: Stamped, ttl?: number): Promise<void> {
     const lock = await this.#group.claim(`turn ${key}`, { timeout: LOCK_TIMEOUT })
     try {
       const stored = await this.#read<Stamped>(key)
-      if (stored === undefined || stored.madeAt <= entry.madeAt) await this.#group.set(`entry ${key}`, entry, options)
+      if (stored === undefined || stored.madeAt <= entry.madeAt) await this.#group.set(`entry ${key}`, entry, { ttl })
     } finally {
       if ('release' in lock) lock.release()
     }

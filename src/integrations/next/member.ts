@@ -65,7 +65,7 @@ async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache>
   const env = isAlone ? { ...process.env, GROUPCACHE_DISCOVERY: 'none' } : process.env
   const { node, maxBytes } = await serveOptions({}, env)
   const cache = await createGroupcache({ ...node, ...options })
-  const site = new Site(cache, { maxBytes: options.maxBytes ?? maxBytes })
+  const site = new Site(cache, options.maxBytes ?? maxBytes)
   stopBeforeOthers(cache)
   try {
     if (!isAlone) await cache.ready({ members: 2, signal: AbortSignal.timeout(DISCOVERY_WAIT) })

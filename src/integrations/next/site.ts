@@ -2,7 +2,8 @@
 
 import { Entries } from './entries.js'
 import { Revalidations } from './revalidations.js'
-import type { Groupcache, GroupcacheInit } from '../../api/types/groupcache.js'
+import type { Size } from '../../api/types/group.js'
+import type { Groupcache } from '../../api/types/groupcache.js'
 import type { BuildSite } from './build-site.js'
 
 export class Site {
@@ -10,9 +11,9 @@ export class Site {
   readonly revalidations: Revalidations
 
   /** @param init - `maxBytes`: the memory limit for entries */
-  constructor (cache: Groupcache, init: Pick<GroupcacheInit, 'maxBytes'> = {}) {
+  constructor (cache: Groupcache, maxBytes?: Size) {
     this.revalidations = new Revalidations(cache)
-    this.entries = new Entries(cache, this.revalidations, init)
+    this.entries = new Entries(cache, this.revalidations, maxBytes)
   }
 }
 

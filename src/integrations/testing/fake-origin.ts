@@ -26,7 +26,7 @@ export interface HeldLoads {
 }
 
 interface PlannedFailure { readonly error: unknown, left: number }
-interface Hold { readonly open: Promise<void>, readonly reached: () => void }
+type Hold = Record<'open' | 'reached', PromiseWithResolvers<void>>
 
 /**
  * A fake database. A load's result is fixed when the load begins, like that of a query whose answer is
@@ -71,8 +71,8 @@ export class FakeOrigin<V> {
     try {
       const outcome = this.#outcome(key)
       const gate = this.#gates.get(key)
-      gate?.reached()
-      await (gate === undefined ? undefined : untilAborted(signal, gate.open))
+      gate?.reached.resolve()
+      await (gate === undefined ? undefined : untilAborted(signal, gate.open.promise))
       return outcome()
     } finally {
       this.#loading--
@@ -118,7 +118,7 @@ export class FakeOrigin<V> {
     error: unknown = new Error(`the fake origin was told to fail ${key}`),
     options?: { times?: number }
   ): void {
-    const { times } = optionsObject<{ times?: number }>('options', options, ['times'])
+    const { times } = optionsObject('options', options, ['times'])
     this.#failures.set(checkKey(key), {
       error,
       left: numberOption('times', times, { fallback: Number.MAX_SAFE_INTEGER, min: 1, integer: true })
@@ -135,14 +135,13 @@ export class FakeOrigin<V> {
     if (this.#gates.has(checkKey(key))) {
       throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
     }
-    const [open, reached] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const gate: Hold = { open: open.promise, reached: reached.resolve }
+    const gate: Hold = { open: Promise.withResolvers(), reached: Promise.withResolvers() }
     this.#gates.set(key, gate)
     const release = (): void => {
       if (this.#gates.get(key) === gate) this.#gates.delete(key)
-      open.resolve()
+      gate.open.resolve()
     }
-    return { reached: reached.promise, release }
+    return { reached: gate.reached.promise, release }
   }
 
   #outcome (key: string): () => V {
@@ -172,7 +171,7 @@ export class FakeOrigin<V> {
 export function createFakeOrigin (): FakeOrigin<string>
 export function createFakeOrigin<V> (options: FakeOriginOptions<V>): FakeOrigin<V>
 export function createFakeOrigin (options?: FakeOriginOptions<unknown>): FakeOrigin<unknown> {
-  const { value, values } = optionsObject<FakeOriginOptions<unknown>>('options', options, ['value', 'values'])
+  const { value, values } = optionsObject('options', options, ['value', 'values'])
   if (values !== undefined) objectOption('values', values)
   return new FakeOrigin(value === undefined ? key => `value of ${key}` : functionOption('value', value), values ?? {})
 }

@@ -69,8 +69,8 @@ const FAST_MEMBERSHIP: MembershipInit = {
 }
 
 /** @throws InvalidParametersError */
-export function clusterOptions (options: unknown): TestClusterOptions {
-  const known = optionsObject<TestClusterOptions>('options', options, ['cluster', ...SHARED_OPTIONS, 'member', 'setup'])
+export function clusterOptions (options?: TestClusterOptions): TestClusterOptions {
+  const known = optionsObject('options', options, ['cluster', ...SHARED_OPTIONS, 'member', 'setup'])
   if (known.member !== undefined) functionOption('member', known.member)
   if (known.setup !== undefined) functionOption('setup', known.setup)
   return known
@@ -82,7 +82,7 @@ export function memberOptions (
   { cluster = 'test', member, setup, ...shared }: TestClusterOptions,
   added: TestMemberOptions
 ): TestMemberOptions & { cluster: string } {
-  const own = defined(optionsObject<TestMemberOptions>('member()', member?.(index), MEMBER_OPTIONS))
+  const own = defined(optionsObject('member()', member?.(index), MEMBER_OPTIONS))
   const { membership, ...options } = { ...shared, name: `n${index}`, ...own, ...defined(added), cluster }
   if (typeof membership === 'string') {
     refuse('membership', "options such as { preset: 'lan' }, because the members find each other by gossip", membership)

@@ -104,7 +104,7 @@ export class TestCluster implements AsyncDisposable {
    */
   async add (options?: AddOptions): Promise<StandaloneGroupcache> {
     this.#checkRunning()
-    const { side = 0, ...member } = optionsObject<AddOptions>('options', options, [...MEMBER_OPTIONS, 'side'])
+    const { side = 0, ...member } = optionsObject('options', options, [...MEMBER_OPTIONS, 'side'])
     const added = outside(() => this.#adding.then(async () => {
       if (this.#nodes.length >= MAX_NODES) {
         throw new InvalidParametersError(`add: expected at most ${MAX_NODES} nodes, including those that have ended`)
@@ -150,7 +150,7 @@ export class TestCluster implements AsyncDisposable {
    */
   partition (sides: ReadonlyArray<readonly number[]>, options?: { kind?: PartitionKind }): void {
     this.#checkRunning()
-    const { kind } = optionsObject<{ kind?: PartitionKind }>('options', options, ['kind'])
+    const { kind } = optionsObject('options', options, ['kind'])
     const how = oneOf('kind', kind, ['refused', 'silent'], 'refused')
     const sideOf = this.#sidesOption(sides)
     this.#nodes.forEach(({ host }, index) => { host.side = sideOf.get(index) ?? 0 })
@@ -176,7 +176,7 @@ export class TestCluster implements AsyncDisposable {
    * @throws NameTakenError when two nodes have the same name
    */
   async settled (options?: SettledOptions): Promise<void> {
-    const known = optionsObject<SettledOptions>('options', options, ['timeout', 'signal'])
+    const known = optionsObject('options', options, ['timeout', 'signal'])
     const timeout = durationOption('timeout', known.timeout, DEFAULT_SETTLED_TIMEOUT)
     const signal = signalOption(known.signal)
     const deadline = systemClock.now() + timeout

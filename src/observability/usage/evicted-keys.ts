@@ -30,17 +30,19 @@ export class EvictedKeys {
       this.#slots = new Int32Array(SLOTS)
       this.#until = new Float32Array(SLOTS)
     }
-    this.#slots[hash & (SLOTS - 1)] = hash
-    this.#until[hash & (SLOTS - 1)] = freshUntil / SECOND
+    const slot = hash & (SLOTS - 1)
+    this.#slots[slot] = hash
+    this.#until[slot] = freshUntil / SECOND
   }
 
   /** Counts the load if the value was evicted, unless it would have expired by now anyway. */
   loaded (key: string, now: number): void {
     if (this.#slots === undefined) return
     const hash = hashOf(key)
-    if (!this.#isSampled(hash) || this.#slots[hash & (SLOTS - 1)] !== hash) return
-    this.#slots[hash & (SLOTS - 1)] = 0
-    if ((this.#until[hash & (SLOTS - 1)] as number) > now / SECOND) this.loadedAgain += this.#step
+    const slot = hash & (SLOTS - 1)
+    if (!this.#isSampled(hash) || this.#slots[slot] !== hash) return
+    this.#slots[slot] = 0
+    if ((this.#until[slot] as number) > now / SECOND) this.loadedAgain += this.#step
   }
 
   /** Samples by the upper bits of the hash, because the lower bits choose the slot. */

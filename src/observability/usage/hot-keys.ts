@@ -33,7 +33,9 @@ export class HotKeys {
     } else if (this.#counts.size < COUNTERS) {
       this.#counts.set(id, { group, key: shown, gets })
     } else {
-      this.#replaceLeast(id, group, shown, gets)
+      const [leastId, least] = [...this.#counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
+      this.#counts.delete(leastId)
+      this.#counts.set(id, { group, key: shown, gets: least.gets + gets })
     }
   }
 
@@ -52,11 +54,5 @@ export class HotKeys {
 
   clear (): void {
     this.#counts.clear()
-  }
-
-  #replaceLeast (id: string, group: string, key: string, gets: number): void {
-    const [leastId, least] = [...this.#counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
-    this.#counts.delete(leastId)
-    this.#counts.set(id, { group, key, gets: least.gets + gets })
   }
 }

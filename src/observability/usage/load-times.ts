@@ -12,7 +12,7 @@ const MAX_SLOW = 3
 /** Characters of a failure that are kept. */
 const MAX_REASON = 200
 
-interface SlowLoad { readonly key: string, readonly ms: number }
+interface SlowLoad { readonly key: string, readonly ms: number, readonly at: number }
 
 export class LoadTimes {
   readonly outage: Outage
@@ -26,7 +26,7 @@ export class LoadTimes {
   unreached = 0
   #failure: { readonly reason: string, readonly at: number } | undefined
   /** The slowest loads, the slowest first. */
-  #slow: Array<SlowLoad & { readonly at: number }> = []
+  #slow: SlowLoad[] = []
 
   /** @param gets - how often this member was asked for values */
   constructor (gets: () => number) {
@@ -48,10 +48,8 @@ export class LoadTimes {
     else this.outage.left(now)
     const least = this.#slow[MAX_SLOW - 1]
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
-    const others = this.#slow.filter(slow => slow.key !== key && now - slow.at < REMEMBERED_FOR)
-    const before = this.#slow.find(slow => slow.key === key)
-    const slow =
-      before !== undefined && before.ms > ms && now - before.at < REMEMBERED_FOR ? before : { key, ms, at: now }
+    const others = this.slowest(now).filter(slow => slow.key !== key)
+    const slow = this.slowest(now).find(slow => slow.key === key && slow.ms > ms) ?? { key, ms, at: now }
     this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
   }
 
@@ -70,7 +68,7 @@ export class LoadTimes {
     if (this.outage.isStuck(now)) this.failed(messageOf(reason), now)
   }
 
-  slowest (now: number): Array<SlowLoad & { readonly at: number }> {
+  slowest (now: number): SlowLoad[] {
     return this.#slow.filter(({ at }) => now - at < REMEMBERED_FOR)
   }
 

@@ -6,10 +6,19 @@ import { NO_FIGURES } from '../../support/group-figures.js'
 import type { GroupFigures } from '../../../src/rpc/wire/figures.js'
 
 describe('the operator\'s log', () => {
+  const { emitWarning } = process
+  afterEach(() => { process.emitWarning = emitWarning })
+
+  /** Diverts the warnings of this process until the end of the test. */
+  function onWarning (listener: (message: string, code: string) => void): void {
+    process.emitWarning = ((message: string, { code }: { code: string }) => { listener(message, code) }) as typeof emitWarning
+  }
+
   function start (): { clock: FakeClock, log: OperatorLog, said: string[] } {
     const clock = new FakeClock()
     const said: string[] = []
-    const log = new OperatorLog({ cluster: 'shop', log: undefined, clock, emitWarning: (message, { code }) => { said.push(`${code.replace('GROUPCACHE_', '')} ${message}`) } })
+    onWarning((message, code) => { said.push(`${code.replace('GROUPCACHE_', '')} ${message}`) })
+    const log = new OperatorLog({ cluster: 'shop', log: undefined, clock })
     return { clock, log, said }
   }
 
@@ -57,7 +66,8 @@ describe('the operator\'s log', () => {
     const said: string[] = []
     const sink = { info: (text: string) => { said.push(`info ${text}`) }, warn: (text: string) => { said.push(`warn ${text}`) } }
     for (const log of [sink, false as const]) {
-      const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock(), emitWarning: () => { throw new Error('a warning') } })
+      onWarning(() => { throw new Error('a warning') })
+      const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock() })
       operator.member('fail', { name: 'm2' }, undefined, 2)
       operator.member('leave', { name: 'm3' }, undefined, 1)
     }
@@ -68,7 +78,8 @@ describe('the operator\'s log', () => {
   it('goes to Node.js warnings if the log of the application fails', async () => {
     const said: string[] = []
     const log = { info: () => { throw new Error('the log is closed') }, warn: (() => Promise.reject(new Error('the log is closed'))) as () => void }
-    const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock(), emitWarning: (_text, { code }) => { said.push(code) } })
+    onWarning((_text, code) => { said.push(code) })
+    const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock() })
     operator.member('fail', { name: 'm2' }, undefined, 2)
     operator.member('leave', { name: 'm3' }, undefined, 1)
     await new Promise(resolve => { setImmediate(resolve) })

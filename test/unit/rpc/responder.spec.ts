@@ -13,7 +13,7 @@ import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/mess
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { SERVE } from '../../../src/observability/tracing.js'
-import type { ServeTrace } from '../../../src/observability/tracing.js'
+import type { RpcTrace } from '../../../src/observability/tracing.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
@@ -77,7 +77,7 @@ describe('the answering end of a stream', () => {
 
   it('hands on the trace that a request is part of, and no other one\'s', () => {
     const carriers: unknown[] = []
-    const onStart = (trace: unknown): void => { carriers.push([(trace as ServeTrace).key, (trace as ServeTrace).carrier]) }
+    const onStart = (trace: unknown): void => { carriers.push([(trace as RpcTrace).key, (trace as RpcTrace).carrier]) }
     const { stream } = start()
     SERVE.start.subscribe(onStart)
     stream.receive(written(frames => {

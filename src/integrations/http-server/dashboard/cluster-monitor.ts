@@ -113,9 +113,9 @@ export class ClusterMonitor {
     for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
     const keys = this.#snapshot?.whole.hottest.filter(({ key }) => key.length <= MAX_SHOWN) ?? []
     const answers = ids.map(id => {
-      const poller = this.#pollers.get(id) ?? new MemberPoller(id, internals)
+      const poller = this.#pollers.get(id) ?? new MemberPoller()
       this.#pollers.set(id, poller)
-      return poller.poll(keys, this.#history)
+      return poller.poll(id, internals, keys, this.#history)
     })
     await Promise.race([Promise.all(answers), this.#sleep(ROUND_TIMEOUT)])
   }

@@ -32,11 +32,6 @@ export class History {
   readonly #currentStep = new Map<string, number[]>()
   #stepEnd = this.#startedAt + STEP
 
-  /** How many one-second samples there are. */
-  get length (): number {
-    return this.#samples.length
-  }
-
   /** Adds the totals that a member has recorded. @param now - a Date.now() */
   addPast (id: string, figures: Figures, now: number): void {
     // a member that was declared dead, and is back, reports its past a second time

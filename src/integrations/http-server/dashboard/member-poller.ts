@@ -30,21 +30,14 @@ export class MemberPoller {
   answeredAt = performance.now()
   /** The member runs version 0.1, whose figures cannot be read. */
   isOld = false
-  readonly #id: string
-  readonly #internals: MemberInternals
   #isAsking = false
   /** The member's `process.news` counter when `news` was read, and when that was. */
   #newsRead = { counter: 0, at: 0 }
   /** For each of the last answers: the round trip, the CPU time since the answer before, and the process's figures. */
   readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []
 
-  constructor (id: string, internals: MemberInternals) {
-    this.#id = id
-    this.#internals = internals
-  }
-
   /** Never rejects. @param history - gets the member's past with its first answer */
-  async poll (keys: readonly KeySummary[], history: History): Promise<void> {
+  async poll (id: string, internals: MemberInternals, keys: readonly KeySummary[], history: History): Promise<void> {
     if (this.#isAsking || this.isOld) return
     this.#isAsking = true
     const askedAt = performance.now()
@@ -52,9 +45,9 @@ export class MemberPoller {
     const news = before !== undefined &&
       (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
     try {
-      const figures = await this.#internals.figuresOf(this.#id, { past: before === undefined, keys, news })
+      const figures = await internals.figuresOf(id, { past: before === undefined, keys, news })
       const { process } = figures
-      if (before === undefined) history.addPast(this.#id, figures, Date.now())
+      if (before === undefined) history.addPast(id, figures, Date.now())
       if (figures.news !== undefined) {
         this.news = { news: figures.news, at: Date.now() }
         this.#newsRead = { counter: process.news, at: askedAt }

@@ -1,6 +1,7 @@
 // The JSON that the HTTP server sends about its member and its cluster. Scripts read it, so its field names are public.
 
-import type { GroupStats, Member } from '../../../api/types/group.js'
+import type { Member } from '../../../api/types/group.js'
+import type { GroupcacheStats } from '../../../api/types/groupcache.js'
 import type { HotKeys, Rates } from '../../internals.js'
 import type { GroupSummary } from './group-summary.js'
 import type { Finding } from './health.js'
@@ -20,7 +21,7 @@ export interface MemberView extends Required<Omit<Member, 'peerId' | 'multiaddrs
 }
 
 /** `GET /v1/status`. */
-export interface Status {
+export interface Status extends GroupcacheStats {
   /** Distinguishes this server from others. */
   service: 'groupcache'
   cluster: string
@@ -29,10 +30,7 @@ export interface Status {
   peerId: string
   /** Milliseconds since the server started. */
   uptime: number
-  members: number
-  connections: number
   served: string[]
-  groups: Record<string, GroupStats>
   memory: { rss: number, heapUsed: number, cached: number }
 }
 

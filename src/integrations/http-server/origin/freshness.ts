@@ -4,6 +4,7 @@
 import { STATUS_CODES } from 'node:http'
 import { parseDictionary } from 'structured-headers'
 import { randomBytes } from 'node:crypto'
+import { defined } from '../../../api/validation.js'
 import { MAX_STATUS } from '../envelope.js'
 import { appended, areValidTags, endToEnd, matches, selectionOf, tagsOf, valueOf, viaThis } from '../headers.js'
 import type { Times, Envelope, Notes } from '../envelope.js'
@@ -106,12 +107,13 @@ export function freshnessOf (response: ResponseHead, defaults: Lifetimes, exchan
   const isExplicit = directives.has('s-maxage') || directives.has('max-age') || expires !== null
   if (!isExplicit && !CACHEABLE.includes(status) && !directives.has('public')) return undefined
   const fallback = ABSENT.includes(status) ? defaults.negativeTtl : defaults.ttl
-  const heuristic = fallback === 'heuristic' ? heuristicLifetime(headers, exchange.receivedAt) : undefined
+  const date = parseDate(headers.get('date')) ?? exchange.receivedAt
+  const heuristic = fallback === 'heuristic' ? heuristicLifetime(headers, date) : undefined
   const isGuess = !isExplicit && heuristic === undefined
   // nothing says that the response is the same for all clients
   if (isGuess && (exchange.isPersonal || status >= 500)) return undefined
   const lifetime = isExplicit
-    ? explicitLifetime(directives, expires, headers, exchange.receivedAt)
+    ? explicitLifetime(directives, expires, date)
     : (heuristic ?? (fallback === 'heuristic' ? DEFAULT_LIFETIME : fallback))
   if (isForOneClient(headers) || (headers.has('set-cookie') && lifetime === 0)) return undefined
   const age = ageOf(headers, exchange)
@@ -187,26 +189,17 @@ function isStorable ({ status, headers }: ResponseHead, directives: Directives, 
   return !isAuthorized || ['public', 's-maxage', 'must-revalidate'].some(name => directives.has(name))
 }
 
-function explicitLifetime (
-  directives: Directives,
-  expires: string | null,
-  headers: HeaderReader,
-  now: number
-): number {
+function explicitLifetime (directives: Directives, expires: string | null, date: number): number {
   const maxAge = duration(directives, 's-maxage') ?? duration(directives, 'max-age')
   if (maxAge !== undefined) return maxAge
   // §5.3: an Expires that is not a date, such as 0, has expired
   const end = parseDate(expires)
-  return end === undefined
-    ? 0
-    : Math.min(Math.max(0, end - (parseDate(headers.get('date')) ?? now)), MAX_SECONDS * 1_000)
+  return end === undefined ? 0 : Math.min(Math.max(0, end - date), MAX_SECONDS * 1_000)
 }
 
-function heuristicLifetime (headers: HeaderReader, now: number): number | undefined {
+function heuristicLifetime (headers: HeaderReader, date: number): number | undefined {
   const modified = parseDate(headers.get('last-modified'))
-  return modified === undefined
-    ? undefined
-    : Math.min(Math.max(0, ((parseDate(headers.get('date')) ?? now) - modified) / 10), DAY)
+  return modified === undefined ? undefined : Math.min(Math.max(0, (date - modified) / 10), DAY)
 }
 
 /**
@@ -327,10 +320,7 @@ export function fits ({ notes, headers }: Pick<Envelope, 'notes' | 'headers'>, r
 export function validators (previous: Envelope | undefined, request: Fields): Fields {
   if (previous === undefined || !fits(previous, request)) return {}
   const { etag, 'last-modified': modified } = previous.headers
-  return {
-    ...(etag === undefined ? {} : { 'if-none-match': etag }),
-    ...(modified === undefined ? {} : { 'if-modified-since': modified })
-  }
+  return defined({ 'if-none-match': etag, 'if-modified-since': modified })
 }
 
 /** Whether a stale response may be served in place of an error (RFC 5861 §4). */

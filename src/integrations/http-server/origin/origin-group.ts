@@ -10,7 +10,7 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { InvalidationIncompleteError, LoadError, messageOf } from '../../../api/errors.js'
 import { firstOf } from '../../../util/abort-signal.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../../../util/constants.js'
@@ -31,9 +31,6 @@ import type { Head } from './freshness.js'
 import type { RelayedRequest } from './owner-relay.js'
 import type { AskOrigin, OriginResponse, OriginRequest } from './request.js'
 
-/** A client's request. Its `timeout` is how long the client waits for the head of a response. */
-export type ProxyRequest = OriginRequest
-
 export interface ProxyResponse extends Head {
   body: Uint8Array | BodyStream
   /** 'hit', or else why the origin was asked, in the terms of RFC 9211. */
@@ -48,7 +45,7 @@ export interface ProxyResponse extends Head {
 
 /** A client of this process that waits for a key. */
 interface WaitingClient {
-  request: ProxyRequest
+  request: OriginRequest
   live: PromiseWithResolvers<ProxyResponse>
   /** Set once the origin has answered this client's request. */
   asked?: Pick<ProxyResponse, 'found' | 'originStatus'>
@@ -142,7 +139,7 @@ export class OriginGroup {
   }
 
   /** @throws LoadError when the origin does not respond */
-  async get (key: string, request: ProxyRequest): Promise<ProxyResponse> {
+  async get (key: string, request: OriginRequest): Promise<ProxyResponse> {
     if (this.#uncacheable.has(key) || ORIGIN_CONDITIONS.some(name => request.headers[name] !== undefined)) {
       return this.#bypass(key, request)
     }
@@ -157,7 +154,7 @@ export class OriginGroup {
    * Passes a request such as POST to the origin. Before this resolves, the keys that the request changed are removed
    * from the cache (RFC 9111 §4.4).
    */
-  async send (key: string, request: ProxyRequest): Promise<ProxyResponse> {
+  async send (key: string, request: OriginRequest): Promise<ProxyResponse> {
     const response: ProxyResponse = { ...await this.#bypass(key, request), found: 'method' }
     if (request.method === 'OPTIONS' || response.status >= 400) return response
     // the keys that `Location` and `Content-Location` name have changed as well
@@ -257,7 +254,7 @@ export class OriginGroup {
   /**
    * Returns the response that the group has or loads for a key; undefined if this client has to ask the origin itself.
    */
-  async #find (key: string, request: ProxyRequest): Promise<ProxyResponse | undefined> {
+  async #find (key: string, request: OriginRequest): Promise<ProxyResponse | undefined> {
     const { group } = this
     const startedAt = Date.now()
     if (group.owner(key).self || this.#storedElsewhere.has(key) || group.peek(key) !== undefined) {
@@ -277,7 +274,7 @@ export class OriginGroup {
    * Like {@link #find}, but without the relay. If this member owns the key, it asks the origin.
    * @param relayedAt - when the owner was asked for this client, if it was
    */
-  async #findHere (key: string, request: ProxyRequest, relayedAt?: number): Promise<ProxyResponse | undefined> {
+  async #findHere (key: string, request: OriginRequest, relayedAt?: number): Promise<ProxyResponse | undefined> {
     const startedAt = relayedAt ?? Date.now()
     const waiting: WaitingClient = { request, live: Promise.withResolvers() }
     const all = this.#waiting.get(key) ?? new Set()
@@ -315,7 +312,7 @@ export class OriginGroup {
   }
 
   /** @throws LoadError when the origin failed @returns undefined when the response is for others */
-  #forClient (response: ProxyResponse, key: string, request: ProxyRequest): ProxyResponse | undefined {
+  #forClient (response: ProxyResponse, key: string, request: OriginRequest): ProxyResponse | undefined {
     const { isPassing = false, isGuess = false, failure } = response.notes ?? {}
     if (isPassing) this.#uncacheable.set(key, true)
     else if (failure !== undefined) throw new LoadError({ group: this.group.name, key, cause: new Error(failure) })
@@ -346,7 +343,7 @@ export class OriginGroup {
     }
   }
 
-  async #bypass (key: string, request: ProxyRequest): Promise<ProxyResponse> {
+  async #bypass (key: string, request: OriginRequest): Promise<ProxyResponse> {
     const settings = this.#settings
     const askedAt = Date.now()
     try {
@@ -438,7 +435,7 @@ function variantOf (key: string, { headers, notes }: Head, request: Fields): str
 
 /** A hash stands for the key, which may be longer than a tag. */
 function variantsTagOf (key: string): string {
-  return VARIANTS_TAG + createHash('sha256').update(key).digest('base64url').slice(0, 16)
+  return VARIANTS_TAG + hash('sha256', key, 'base64url').slice(0, 16)
 }
 
 /** Turns a selection back into request headers. */
@@ -454,10 +451,9 @@ function selectionIn (selection: Record<string, string> | string | undefined): F
  * redirect relative, so that {@link OriginUrls.redirected} maps the path.
  */
 function relativizeRedirect ({ headers }: Head, { host, 'x-forwarded-host': others }: Fields): void {
-  const location = textOf(valueOf(headers, 'location') ?? null)
-  const target = URL.canParse(location) ? new URL(location) : undefined
+  const target = URL.parse(textOf(valueOf(headers, 'location') ?? null))
   // without the dot, a path that begins with two slashes would name another host
-  if (others === undefined && target !== undefined && target.host === host) {
+  if (others === undefined && target !== null && target.host === host) {
     headers.location = `${target.pathname.replace(/^\/\//, '/.//')}${target.search}${target.hash}`
   }
 }
@@ -467,16 +463,12 @@ function ageIn ({ headers }: OriginResponse): string | undefined {
   return /^\d{1,10}$/.test(age) ? age : undefined
 }
 
-function bodyOf ({ body }: OriginResponse): AsyncIterableIterator<Uint8Array> {
+function bodyOf ({ body }: OriginResponse): BodyStream {
   const iterator = body[Symbol.asyncIterator]()
   return {
     next: () => iterator.next(),
     return: async () => {
       body.destroy()
-      return { done: true, value: undefined }
-    },
-    [Symbol.asyncIterator] () {
-      return this
     }
   }
 }

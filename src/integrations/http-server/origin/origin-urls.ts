@@ -14,11 +14,10 @@ const SLASH = /\/|%2f|%5c/i
 
 /** @throws InvalidParametersError */
 export function checkTemplate (template: unknown): asserts template is string {
-  const example =
-    typeof template === 'string' && /\{\+?key\}/.test(template) ? template.replaceAll(PLACEHOLDER, 'x') : ''
-  const url = URL.canParse(example) ? new URL(example) : undefined
-  const isFixed = typeof template === 'string' && /^https?:\/\/[^/{}]+\//.test(template)
-  if (url === undefined || !isFixed || /[{}#]/.test(example) || url.username !== '') {
+  const text = typeof template === 'string' ? template : ''
+  const example = text.replaceAll(PLACEHOLDER, 'x')
+  const isFixed = /^https?:\/\/[^/{}]+\//.test(text)
+  if (!/\{\+?key\}/.test(text) || !isFixed || /[{}#]/.test(example) || URL.parse(example)?.username !== '') {
     refuse(
       'origin',
       'a URL such as http://127.0.0.1:8000/items/{key}, with {key} or {+key}, and optionally {group}, after its host',
@@ -67,10 +66,8 @@ export class OriginUrls {
    * target.
    */
   redirected (location: string, key: string): string {
-    const base = this.of(key)
-    const text = textOf(location)
-    if (!URL.canParse(text, base)) return location
-    const target = new URL(text, base)
+    const target = URL.parse(textOf(location), this.of(key))
+    if (target === null) return location
     const [before = '', after = ''] = this.#template
       .replaceAll('{group}', this.#group)
       .split(/\{\+?key\}/)

@@ -28,7 +28,10 @@ export interface OriginRequest {
   method: string
   headers: Fields
   body?: Uint8Array | undefined
-  /** Milliseconds for which the origin may be silent before the request fails. */
+  /**
+   * Milliseconds for which the origin may be silent before the request fails. In a client's request, how long the
+   * client waits for the head of a response.
+   */
   timeout: number
   signal: AbortSignal
   /** Called for each 1xx response. */

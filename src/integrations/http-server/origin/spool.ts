@@ -7,15 +7,15 @@ export class Spool implements BodyStream {
   /** The whole body; undefined if it exceeds `maxBytes`. Rejects when the origin breaks off. */
   readonly whole: Promise<Uint8Array | undefined>
   readonly #parts: Uint8Array[] = []
-  readonly #source: AsyncIterator<Uint8Array>
+  readonly #source: BodyStream
   #at = 0
   #isBuffering = true
   #hasReader = true
   #end: { err?: Error } | undefined
   #wake: (() => void) | undefined
 
-  constructor (source: AsyncIterable<Uint8Array>, maxBytes: number) {
-    this.#source = source[Symbol.asyncIterator]()
+  constructor (source: BodyStream, maxBytes: number) {
+    this.#source = source
     this.whole = this.#fill(maxBytes)
     // the client gets the error with its next read
     this.whole.catch(() => {})
@@ -44,7 +44,7 @@ export class Spool implements BodyStream {
   async #fill (maxBytes: number): Promise<Uint8Array | undefined> {
     try {
       for (let length = 0; ;) {
-        const { done, value } = await this.#source.next() as IteratorResult<Uint8Array, undefined>
+        const { done, value } = await this.#source.next()
         if (done === true) {
           this.#end = {}
           return Buffer.concat(this.#parts, length)

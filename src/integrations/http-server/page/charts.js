@@ -10,21 +10,27 @@ import { byId, element } from './parts.js'
 const TEN_MINUTES = 600_000
 const DAY = 86_400_000
 
+/**
+ * A line that shows one field of the samples.
+ * @type {(field: keyof Sample, colour: string, name?: string) => import('./chart.js').ChartKind['lines'][number]}
+ */
+const line = (field, colour, name = field) => ({ name, colour, of: sample => sample[field] })
+
 /** The first line of each chart is its main figure. @type {import('./chart.js').ChartKind[]} */
 const KINDS = [
   {
     title: 'Gets',
     unit: 'per second',
     format: compact,
-    lines: [{ name: 'gets', colour: 'blue', of: ({ gets }) => gets }]
+    lines: [line('gets', 'blue')]
   },
   {
     title: 'Database load',
     unit: 'loads per second',
     format: compact,
     lines: [
-      { name: 'loads', colour: 'orange', of: ({ loads }) => loads },
-      { name: 'without the cache', colour: 'grey', of: ({ gets }) => gets, isFilled: true }
+      line('loads', 'orange'),
+      { ...line('gets', 'grey', 'without the cache'), isFilled: true }
     ]
   },
   {
@@ -42,8 +48,8 @@ const KINDS = [
     unit: 'p99',
     format: latency,
     lines: [
-      { name: 'p99', colour: 'violet', of: ({ p99 }) => p99 },
-      { name: 'median', colour: 'blue', of: ({ median }) => median }
+      line('p99', 'violet'),
+      line('median', 'blue')
     ]
   },
   {
@@ -51,15 +57,15 @@ const KINDS = [
     unit: 'failed loads per second',
     format: compact,
     lines: [
-      { name: 'failed loads', colour: 'red', of: ({ loadErrors }) => loadErrors },
-      { name: 'unanswered requests to members', colour: 'violet', of: ({ peerErrors }) => peerErrors }
+      line('loadErrors', 'red', 'failed loads'),
+      line('peerErrors', 'violet', 'unanswered requests to members')
     ]
   },
   {
     title: 'Memory',
     unit: 'cached on all members',
     format: size,
-    lines: [{ name: 'cached', colour: 'blue', of: ({ cached }) => cached }]
+    lines: [line('cached', 'blue')]
   }
 ]
 

@@ -24,8 +24,19 @@ const IDLE = 0.05
  * @param {string} className `minor` hides the column on a phone, `spare` also on a tablet
  * @returns {Column<T>}
  */
-const numeric = (name, value, format, className = '') =>
+const computed = (name, value, format, className = '') =>
   ({ name, class: `number ${className}`, value, cell: item => format(value(item)) })
+
+/**
+ * A column that shows one numeric field of its items.
+ * @template {string} F
+ * @param {string} name
+ * @param {F} field
+ * @param {import('./format.js').Format} format
+ * @param {string} [className]
+ * @returns {Column<Record<F, number | null>>}
+ */
+const numeric = (name, field, format, className) => computed(name, item => item[field], format, className)
 
 /** A bar below a number. @param {number} share */
 function bar (share) {
@@ -71,11 +82,11 @@ const members = new Table('members', [
     value: ({ share }) => share,
     cell: member => isGone(member) ? NONE : [percent(member.share), bar(member.share)]
   },
-  numeric('cached', ({ figures }) => figures?.cached, size),
-  numeric('RSS', ({ figures }) => figures?.rss, size, 'minor'),
-  numeric('CPU', ({ figures }) => figures?.cpu, percent),
-  numeric('loop delay', ({ figures }) => figures?.delay, duration),
-  numeric('uptime', member => isGone(member) ? null : member.figures?.uptime ?? member.since, duration),
+  computed('cached', ({ figures }) => figures?.cached, size),
+  computed('RSS', ({ figures }) => figures?.rss, size, 'minor'),
+  computed('CPU', ({ figures }) => figures?.cpu, percent),
+  computed('loop delay', ({ figures }) => figures?.delay, duration),
+  computed('uptime', member => isGone(member) ? null : member.figures?.uptime ?? member.since, duration),
   { name: 'version', class: 'minor', value: ({ figures }) => figures?.version }
 ], member => ({ id: member.peerId, class: isGone(member) ? 'gone' : '' }))
 
@@ -119,13 +130,13 @@ const groups = new Table('groups', [
       return [span('name', name), findingsOf(group), isNew && line]
     }
   },
-  numeric('gets/s', ({ gets }) => gets, compact),
-  numeric('hit rate', hitRate, percent),
-  numeric('loads/s', ({ loads }) => loads, compact),
-  numeric('load time', ({ loadTime }) => loadTime, duration, 'minor'),
-  numeric('errors/s', ({ loadErrors }) => loadErrors, compact),
-  numeric('values', ({ items }) => items, compact, 'minor'),
-  numeric('copies', ({ copies, seconds }) => copies + seconds, compact, 'spare'),
+  numeric('gets/s', 'gets', compact),
+  computed('hit rate', hitRate, percent),
+  numeric('loads/s', 'loads', compact),
+  numeric('load time', 'loadTime', duration, 'minor'),
+  numeric('errors/s', 'loadErrors', compact),
+  numeric('values', 'items', compact, 'minor'),
+  computed('copies', ({ copies, seconds }) => copies + seconds, compact, 'spare'),
   {
     name: 'memory',
     class: 'number wide',
@@ -151,18 +162,18 @@ const keyRow = ({ group, key }) => ({ id: `${group}\0${key}` })
 const hottest = new Table('hottest', /** @type {Array<Column<Snapshot['whole']['hottest'][number]>>} */ ([
   KEY,
   GROUP,
-  numeric('gets/s', ({ rate }) => rate, compact),
-  numeric('size', ({ bytes }) => bytes, size, 'minor'),
+  numeric('gets/s', 'rate', compact),
+  numeric('size', 'bytes', size, 'minor'),
   { name: 'owner', class: 'owner minor', value: ({ owner }) => owner, cell: ({ owner }) => oneLine(owner ?? NONE) },
-  numeric('copies', ({ copies }) => copies, compact, 'minor')
+  numeric('copies', 'copies', compact, 'minor')
 ]), keyRow)
 
 const slowest = new Table('slowest', /** @type {Array<Column<Usage['slow'][number]>>} */ ([
-  KEY, GROUP, numeric('time', ({ at }) => at, clock), numeric('duration', ({ ms }) => ms, duration)
+  KEY, GROUP, numeric('time', 'at', clock), numeric('duration', 'ms', duration)
 ]), keyRow)
 
 const largest = new Table('largest', /** @type {Array<Column<Usage['largest'][number]>>} */ ([
-  KEY, GROUP, numeric('size', ({ bytes }) => bytes, size)
+  KEY, GROUP, numeric('size', 'bytes', size)
 ]), keyRow)
 
 const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings'][number]>>} */ ([
@@ -173,8 +184,8 @@ const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings
     cell: ({ beginning }) => beginning === '' ? span('quiet', '(all others)') : oneLine(`${beginning}…`)
   },
   GROUP,
-  numeric('values (estimate)', ({ items }) => items, compact),
-  numeric('memory', ({ bytes }) => bytes, size)
+  numeric('values (estimate)', 'items', compact),
+  numeric('memory', 'bytes', size)
 ]), ({ group, beginning }) => keyRow({ group, key: beginning }))
 
 /** @param {Snapshot} snapshot */

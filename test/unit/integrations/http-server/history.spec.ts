@@ -48,7 +48,7 @@ describe('the history of a cluster', () => {
     const figures = figuresOf(1_200, { uptime: 1e6 + 2_000, waits: [[tenth, 95], [slow, 10]] })
     history.add(Date.now(), new Map([['a', { before, figures }], ['new', { figures }]]))
     expect(history.latest).to.deep.include({ gets: 100, hits: 50, cached: 100, median: 0, p99: Waits.timeOf(slow) })
-    expect(history.length).to.equal(1)
+    expect(history.columns().at.length).to.equal(1)
   })
 
   it('counts the extra loads of a deploy', () => {
@@ -69,7 +69,7 @@ describe('the history of a cluster', () => {
     const history = new History()
     const now = Date.now()
     for (let i = 0; i < 700; i++) history.add(now + i * 1_000, new Map([['a', { before: figuresOf(i), figures: figuresOf(i + 5, { uptime: 1e6 + 1_000 }) }]]))
-    expect(history.length).to.equal(601)
+    expect(history.columns().at.length).to.equal(601)
     expect(history.curves()['a']).to.have.length(60)
   })
 })
