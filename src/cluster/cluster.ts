@@ -270,7 +270,7 @@ export class Cluster {
     await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
     components.events.addEventListener('peer:disconnect', this.#onDisconnect)
     this.#guard.start()
-    this.#topology = await components.registrar.register(this.#exchange.protocol, {
+    this.#topology = await components.registrar.register(this.#exchange.init.protocol, {
       // one side of a connection is enough to start the exchange
       onConnect: (peer, { direction }) => {
         this.core.network.peer(peer).connected()

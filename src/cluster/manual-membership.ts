@@ -1,7 +1,8 @@
 // Manual membership: the members are this node and the peers that the user or discovery names.
 
+import { isDeepStrictEqual } from 'node:util'
 import { every } from '../util/clock.js'
-import { describedBy, sameList } from './membership/member-record.js'
+import { describedBy } from './membership/member-record.js'
 import type { Clock } from '../util/clock.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { MemberChange } from './membership/member-states.js'
@@ -44,7 +45,7 @@ export class ManualMembership {
   }
 
   readdress (addresses: readonly string[]): void {
-    if (sameList(addresses, this.self.addresses)) return
+    if (isDeepStrictEqual(addresses, this.self.addresses)) return
     this.self = { ...this.self, addresses }
     this.#init.onChange({ kind: 'update', member: this.self })
   }

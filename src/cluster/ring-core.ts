@@ -74,7 +74,11 @@ export class RingCore {
       mayBeOffRing: init.self.weight === 0 || init.takePosition !== undefined,
       onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) },
       onRing: () => { this.#onRing() },
-      onGone: id => { this.#onGone(id) }
+      onGone: id => {
+        // the member may hold claims even if it owned no keys
+        for (const { claims } of groups.values()) claims.endOfAbsent()
+        this.transfers.onGone(id)
+      }
     })
     const view = this.view = this.roster.view
     this.#ring = view.ring
@@ -95,9 +99,9 @@ export class RingCore {
       answers: answerers,
       onPeer: id => this.coherence.catchUp.with(id)
     })
+    const parts = { view, network: this.network, clock, random, log }
     this.coherence = new Coherence({
-      view,
-      network: this.network,
+      ...parts,
       groups,
       onStandstill: () => { this.transfers.ringChanged(true) },
       isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
@@ -105,29 +109,19 @@ export class RingCore {
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
       // a member that was declared dead may only be frozen, and wake with its values
       hasLegacyMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
-      ownedLately: (keys, group) => this.transfers.ownedLately(keys, group),
-      clock,
-      random,
-      log
+      ownedLately: (keys, group) => this.transfers.ownedLately(keys, group)
     })
     this.transfers = new Transfers({
-      view,
-      network: this.network,
+      ...parts,
       coherence: this.coherence,
       isPredecessor: id => this.succession.isPredecessor(id),
-      hasLeft: id => !view.has(id) && !this.roster.isExcluded(id),
-      clock,
-      random,
-      log
+      hasLeft: id => !view.has(id) && !this.roster.isExcluded(id)
     }, groups, init.onHandOver)
     this.succession = new Succession({
+      ...parts,
       self: init.self,
       isFlexible: init.takePosition !== undefined,
-      view,
-      network: this.network,
-      take: init.takePosition ?? (async () => {}),
-      clock,
-      log
+      take: init.takePosition ?? (async () => {})
     })
     const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
     this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
@@ -238,12 +232,6 @@ export class RingCore {
   onDeclaredDead (): void {
     this.coherence.resync.onDeclaredDead()
     this.transfers.ringChanged(true)
-  }
-
-  #onGone (id: string): void {
-    // the member may hold claims even if it owned no keys
-    for (const { claims } of this.#init.groups.values()) claims.endOfAbsent()
-    this.transfers.onGone(id)
   }
 
   #onRing (): void {

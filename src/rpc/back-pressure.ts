@@ -24,7 +24,7 @@ export class BackPressure {
   pauseIfBehind (): void {
     if (this.#isPaused || this.#isResuming || !this.#isBehind()) return
     this.#isPaused = true
-    guarded(this.#onFailure, () => { this.#stream.pause() })
+    this.#try('pause')
   }
 
   /** To be called when less data waits. */
@@ -34,16 +34,16 @@ export class BackPressure {
     // libp2p delivers the buffered data, and then lets the peer send more, even if the stream was paused again in
     // between
     this.#isResuming = true
-    guarded(this.#onFailure, () => { this.#stream.resume() })
+    this.#try('resume')
     this.#isResuming = false
     this.pauseIfBehind()
   }
-}
 
-function guarded (onFailure: (err: Error) => void, work: () => void): void {
-  try {
-    work()
-  } catch (err) {
-    onFailure(err as Error)
+  #try (action: 'pause' | 'resume'): void {
+    try {
+      this.#stream[action]()
+    } catch (err) {
+      this.#onFailure(err as Error)
+    }
   }
 }

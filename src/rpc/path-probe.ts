@@ -12,22 +12,21 @@ import { BRIEF_FALLBACK } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
+import { ProtocolHandler } from './protocol-handler.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { Peer } from './peer.js'
-import type { Connection, Logger, StreamHandler } from '@libp2p/interface'
-import type { Registrar } from '@libp2p/interface-internal'
+import type { Connection, StreamHandler } from '@libp2p/interface'
+import type { ProtocolInit } from './protocol-handler.js'
 
-interface PathProbeInit {
+interface PathProbeInit extends ProtocolInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
-  registrar: Pick<Registrar, 'handle' | 'unhandle'>
   network: Pick<Network, 'peer' | 'reach'>
   onLargeLost: (id: string) => void
   clock: Clock
-  log: Logger
 }
 
 /** Milliseconds in which a member that was only busy answers on its old connection as well. */
@@ -42,25 +41,12 @@ const MAX_CHECKS = 2
 const LARGE = new Uint8Array(16 * 1024)
 const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 
-export class PathProbe {
-  readonly #init: PathProbeInit
+export class PathProbe extends ProtocolHandler<PathProbeInit> {
   readonly #checking = new Set<string>()
-
-  constructor (init: PathProbeInit) {
-    this.#init = init
-  }
-
-  async start (): Promise<void> {
-    await this.#init.registrar.handle(this.#init.protocol, this.#onStream)
-  }
-
-  async stop (): Promise<void> {
-    await this.#init.registrar.unhandle(this.#init.protocol)
-  }
 
   /** Called when a member does not answer on a direct connection. Never rejects. */
   async check (peer: Peer): Promise<void> {
-    const { dialler, log, onLargeLost } = this.#init
+    const { dialler, log, onLargeLost } = this.init
     if (this.#checking.has(peer.id) || this.#checking.size >= MAX_CHECKS) return
     this.#checking.add(peer.id)
     try {
@@ -82,7 +68,7 @@ export class PathProbe {
 
   /** @returns the connection that has replaced the silent ones; undefined = none has */
   async #reconnect (peer: Peer): Promise<Connection | undefined> {
-    const { dialler, network, clock } = this.#init
+    const { dialler, network, clock } = this.init
     const old = dialler.connectionsTo(peer.peerId)
     const fresh = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT).catch(async (err: unknown) => {
       if (await network.reach.unreached(peer.id) === 'heard' && peer.isSilent) hangUpAll(old)
@@ -111,7 +97,7 @@ export class PathProbe {
   /** Rejects unless the peer echoes the message in time. */
   async #echo (connection: Connection, message: Uint8Array): Promise<void> {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT)
-    const stream = await connection.newStream(this.#init.protocol, { signal })
+    const stream = await connection.newStream(this.init.protocol, { signal })
     await abortOnFailure(stream, signal, async () => {
       const answers = messagesOf(stream, LIMITS)
       await sendMessages(stream, [message])
@@ -120,8 +106,8 @@ export class PathProbe {
     })
   }
 
-  readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
-    const { network, log } = this.#init
+  protected readonly onStream: StreamHandler = async (stream, { remotePeer }) => {
+    const { network, log } = this.init
     try {
       await abortOnFailure(stream, AbortSignal.timeout(PROBE_TIMEOUT), async () => {
         for await (const message of messagesOf(stream, LIMITS)) {

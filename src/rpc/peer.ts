@@ -247,12 +247,12 @@ export class Peer {
    * For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it.
    */
   avoidLarge (ms: number): void {
-    this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#settings.clock.now() + ms)
+    this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#now + ms)
   }
 
   /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */
   #checkLarge (): void {
-    const left = this.#largeAgainAt - this.#settings.clock.now()
+    const left = this.#largeAgainAt - this.#now
     if (left > BRIEF_FALLBACK) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
     if (left > 0) throw new PeerUnreachableError(this.id, 'its connection has just been replaced')
     this.#largeAgainAt = 0
@@ -271,7 +271,7 @@ export class Peer {
    */
   get lease (): Lease | undefined {
     const lease = this.#link.open?.contact.provenLease
-    return lease?.isRunning(this.#settings.clock.now()) === true ? lease : undefined
+    return lease?.isRunning(this.#now) === true ? lease : undefined
   }
 
   /**
@@ -332,11 +332,15 @@ export class Peer {
     return at
   }
 
+  get #now (): number {
+    return this.#settings.clock.now()
+  }
+
   // ---- ending and resuming contact ----
 
   /** The peer is connected again, or said to be healthy: it may be asked again, whatever failed before. */
   reached (): void {
-    this.#tried(this.#settings.clock.now(), false)
+    this.#tried(this.#now, false)
     this.#link.retry()
   }
 
@@ -383,7 +387,7 @@ export class Peer {
     this.#link.ended(reason)
     this.#closeInbound(reason)
     this.#notifiedAt = -Infinity
-    this.#tried(this.#settings.clock.now(), true)
+    this.#tried(this.#now, true)
   }
 
   /**
@@ -480,7 +484,7 @@ export class Peer {
    * matters, such as a stream or a lease.
    */
   get silentSince (): number | undefined {
-    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#settings.clock.now()) {
+    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#now) {
       return undefined
     }
     return this.#heardAt

@@ -10,22 +10,21 @@ import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, mess
 import { parsePeerId, peerIdOf } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
 import { onEnd } from './streams.js'
+import { ProtocolHandler } from './protocol-handler.js'
 import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
-import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
-import type { Registrar } from '@libp2p/interface-internal'
+import type { PeerId, Stream, StreamHandler, StreamMessageEvent } from '@libp2p/interface'
+import type { ProtocolInit } from './protocol-handler.js'
 
-interface RelayInit {
+interface RelayInit extends ProtocolInit {
   /** The version in the protocol's name says which requests the two ends speak on such a stream. */
   protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isConnected'>
-  registrar: Pick<Registrar, 'handle' | 'unhandle'>
   /** Whether this node talks to a peer that comes through another one. */
   isWelcome: (id: string) => boolean
   /** A peer has opened a stream for requests. */
   accept: (peer: PeerId, stream: Stream, via: string) => void
   clock: Clock
-  log: Logger
 }
 
 /** Milliseconds allowed for each step of opening a relayed stream. The members are already connected. */
@@ -36,24 +35,8 @@ const OPENED_WITHIN = 2_000
  */
 const MAX_STREAMS = 1_000
 
-export class Relay {
-  readonly #init: RelayInit
-
-  constructor (init: RelayInit) {
-    this.#init = init
-  }
-
-  async start (): Promise<void> {
-    const { registrar, protocol } = this.#init
-    await registrar.handle(protocol, this.#onStream, {
-      maxInboundStreams: MAX_STREAMS,
-      maxOutboundStreams: MAX_STREAMS
-    })
-  }
-
-  async stop (): Promise<void> {
-    await this.#init.registrar.unhandle(this.#init.protocol)
-  }
+export class Relay extends ProtocolHandler<RelayInit> {
+  protected override readonly limits = { maxInboundStreams: MAX_STREAMS, maxOutboundStreams: MAX_STREAMS }
 
   /**
    * Opens a stream for requests to `peer` through the member `via`. Rejects when `via` does not reach the peer, or
@@ -64,7 +47,7 @@ export class Relay {
   }
 
   async #open (at: PeerId, request: string): Promise<Stream> {
-    const { dialler, protocol, clock } = this.#init
+    const { dialler, protocol, clock } = this.init
     const stream = await dialler.openStream(at, protocol, { timeout: OPENED_WITHIN })
     try {
       const answer = readText(stream, clock)
@@ -78,8 +61,8 @@ export class Relay {
     }
   }
 
-  readonly #onStream: StreamHandler = async (stream, { remotePeer }) => {
-    const { clock, log } = this.#init
+  protected readonly onStream: StreamHandler = async (stream, { remotePeer }) => {
+    const { isWelcome, accept, clock, log } = this.init
     try {
       const [word, id = ''] = (await readText(stream, clock)).split(' ')
       const peer = parsePeerId(id)
@@ -87,7 +70,10 @@ export class Relay {
         throw new ProtocolViolationError('a stream that is for nobody')
       }
       if (word === 'to') await this.#forward(stream, remotePeer, peer)
-      else this.#take(stream, peer, remotePeer)
+      else if (isWelcome(peer.toString())) {
+        sendText(stream, '')
+        accept(peer, stream, remotePeer.toString())
+      } else sendText(stream, 'it is not admitted there')
     } catch (err) {
       log('a stream from %p could not be relayed - %e', remotePeer, err)
       stream.abort(err as Error)
@@ -96,7 +82,7 @@ export class Relay {
 
   /** Relays a stream. Does not dial `to`: another member may already be connected to it. */
   async #forward (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
-    const { dialler } = this.#init
+    const { dialler } = this.init
     let next: Stream
     try {
       if (!dialler.isConnected(to)) throw new Error('it is not connected to that member either')
@@ -110,16 +96,6 @@ export class Relay {
     pipeTo(next, stream, end)
     if (stream.status === 'open') sendText(stream, '')
     else end(new ConnectionLostError('nobody waits for the stream any more'))
-  }
-
-  #take (stream: Stream, peer: PeerId, via: PeerId): void {
-    const { isWelcome, accept } = this.#init
-    if (!isWelcome(peer.toString())) {
-      sendText(stream, 'it is not admitted there')
-      return
-    }
-    sendText(stream, '')
-    accept(peer, stream, via.toString())
   }
 }
 
@@ -158,7 +134,7 @@ function sendText (stream: Stream, text: string): void {
 function readText (stream: Stream, clock: Clock): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>()
   let bytes = Buffer.alloc(0)
-  const onMessage = ({ data }: { data: { subarray: () => Uint8Array } }): void => {
+  const onMessage = ({ data }: StreamMessageEvent): void => {
     bytes = Buffer.concat([bytes, data.subarray()])
     const end = 1 + (bytes[0] ?? MAX_TEXT_BYTES)
     if (bytes.length < end) return

@@ -7,6 +7,7 @@ import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
 import { ConnectionLostError } from '../api/errors.js'
 import { BackPressure } from './back-pressure.js'
+import { onAbortOf } from '../util/abort-signal.js'
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
@@ -84,8 +85,7 @@ export async function sendMessages (stream: Stream, messages: readonly Uint8Arra
 
 /** Runs `work` on a stream, which is aborted when the work fails or takes too long. */
 export async function abortOnFailure<T> (stream: Stream, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-  const onAbort = (): void => { stream.abort(signal.reason as Error) }
-  signal.addEventListener('abort', onAbort, { once: true })
+  const stopListening = onAbortOf(signal, () => { stream.abort(signal.reason as Error) })
   try {
     signal.throwIfAborted()
     return await work()
@@ -93,7 +93,7 @@ export async function abortOnFailure<T> (stream: Stream, signal: AbortSignal, wo
     stream.abort(err as Error)
     throw err
   } finally {
-    signal.removeEventListener('abort', onAbort)
+    stopListening()
   }
 }
 

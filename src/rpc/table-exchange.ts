@@ -3,23 +3,22 @@
 
 import { CONNECT_TIMEOUT, MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
 import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
-import { untilAborted } from '../util/abort-signal.js'
+import { onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import { decodeRecord, encodeRecord } from './wire/record-codec.js'
+import { ProtocolHandler } from './protocol-handler.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
-import type { Logger, PeerId, Stream, StreamHandler } from '@libp2p/interface'
-import type { Registrar } from '@libp2p/interface-internal'
+import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
+import type { ProtocolInit } from './protocol-handler.js'
 
 /** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024
 
-interface TableExchangeInit {
-  protocol: string
+interface TableExchangeInit extends ProtocolInit {
   dialler: Dialler
-  registrar: Registrar
   /** What this node sends, its own record first. */
   records: () => readonly MemberRecord[]
   /**
@@ -29,30 +28,10 @@ interface TableExchangeInit {
   /** Takes in what a peer sent, its own record first. */
   onRecords: (peer: PeerId, records: MemberRecord[]) => void
   network: Pick<Network, 'peer'>
-  log: Logger
 }
 
-export class TableExchange {
-  readonly #init: TableExchangeInit
-
-  constructor (init: TableExchangeInit) {
-    this.#init = init
-  }
-
-  get protocol (): string {
-    return this.#init.protocol
-  }
-
-  async start (): Promise<void> {
-    await this.#init.registrar.handle(this.#init.protocol, this.#onStream, {
-      maxInboundStreams: MAX_TABLE_STREAMS,
-      maxOutboundStreams: 32
-    })
-  }
-
-  async stop (): Promise<void> {
-    await this.#init.registrar.unhandle(this.#init.protocol)
-  }
+export class TableExchange extends ProtocolHandler<TableExchangeInit> {
+  protected override readonly limits = { maxInboundStreams: MAX_TABLE_STREAMS, maxOutboundStreams: 32 }
 
   /**
    * Swaps tables with a peer. `onRecords` has been called when it resolves.
@@ -64,7 +43,7 @@ export class TableExchange {
    */
   async swap (peer: PeerId, signal?: AbortSignal): Promise<MemberRecord> {
     signal?.throwIfAborted()
-    const { dialler, protocol, beforeSending } = this.#init
+    const { dialler, protocol, beforeSending } = this.init
     await beforeSending(peer)
     return untilAborted(signal, dialler.openStream(peer, protocol).then(stream => this.#swapOn(stream, peer)))
   }
@@ -72,32 +51,33 @@ export class TableExchange {
   async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
     const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
     // a peer that does not answer this is frozen, or gone: the connection is of no use
-    const onSilence = (): void => { this.#init.dialler.abortConnectionOf(stream, peer, silence.reason as Error) }
-    silence.addEventListener('abort', onSilence, { once: true })
+    const stopListening = onAbortOf(silence, () => {
+      this.init.dialler.abortConnectionOf(stream, peer, silence.reason as Error)
+    })
     try {
       return await abortOnFailure(stream, silence, async () => {
         const answer = recordsOf(stream)
         await this.#sendRecords(stream)
         const records = await readRecords(answer, peer)
-        this.#init.onRecords(peer, records)
+        this.init.onRecords(peer, records)
         return records[0] as MemberRecord
       })
     } catch (err) {
-      this.#init.network.peer(peer).logViolation(err)
+      this.init.network.peer(peer).logViolation(err)
       throw err
     } finally {
       // the timeout still fires after an answer
-      silence.removeEventListener('abort', onSilence)
+      stopListening()
     }
   }
 
   async #sendRecords (stream: Stream): Promise<void> {
-    await sendMessages(stream, this.#init.records().map(encodeRecord))
+    await sendMessages(stream, this.init.records().map(encodeRecord))
     await stream.close()
   }
 
-  readonly #onStream: StreamHandler = async (stream, connection) => {
-    const { network, log, beforeSending, onRecords } = this.#init
+  protected readonly onStream: StreamHandler = async (stream, connection) => {
+    const { network, log, beforeSending, onRecords } = this.init
     const peer = connection.remotePeer
     try {
       await abortOnFailure(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {

@@ -87,29 +87,26 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
 
 /**
  * What is relied on of `libp2p` 3, besides the public interface: each of these methods negotiates a protocol on the
- * connection that it is given.
+ * connection that it is given. Beside each is the public method that lists its choices.
  */
-type KnownUpgrader = Record<
-  (typeof ENCRYPTIONS)[number] | (typeof MULTIPLEXERS)[number],
-  (connection: MessageStream, ...rest: unknown[]) => unknown
->
-
-const ENCRYPTIONS = ['_encryptInbound', '_encryptOutbound'] as const
-const MULTIPLEXERS = ['_multiplexInbound', '_multiplexOutbound'] as const
+const NEGOTIATIONS = [
+  ['_encryptInbound', 'getConnectionEncrypters'],
+  ['_encryptOutbound', 'getConnectionEncrypters'],
+  ['_multiplexInbound', 'getStreamMuxers'],
+  ['_multiplexOutbound', 'getStreamMuxers']
+] as const
 
 export function limitUpgrades (upgrader: Upgrader): void {
-  const known = upgrader as Upgrader & Partial<KnownUpgrader>
-  const limit = (name: keyof KnownUpgrader, isHandled: (protocol: string) => boolean): void => {
+  const known = upgrader as unknown as Record<string, unknown>
+  for (const [name, choices] of NEGOTIATIONS) {
     const choose = known[name]
     if (typeof choose !== 'function') {
       warnUnpatched('libp2p', 'what is said before a connection is one is not limited')
-      return
+      continue
     }
-    known[name] = (connection, ...rest) => {
-      limitNegotiation(connection, { isHandled })
+    known[name] = (connection: MessageStream, ...rest: unknown[]): unknown => {
+      limitNegotiation(connection, { isHandled: protocol => upgrader[choices]().has(protocol) })
       return choose.call(known, connection, ...rest)
     }
   }
-  for (const name of ENCRYPTIONS) limit(name, protocol => upgrader.getConnectionEncrypters().has(protocol))
-  for (const name of MULTIPLEXERS) limit(name, protocol => upgrader.getStreamMuxers().has(protocol))
 }

@@ -26,5 +26,5 @@ export const gossipsubSettings = {
 }
 
 function latin1 (bytes: Uint8Array | null | undefined): string {
-  return bytes == null ? '' : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
+  return Buffer.from(bytes ?? []).toString('latin1')
 }

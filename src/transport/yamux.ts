@@ -88,10 +88,10 @@ export function limitConnection (connection: Connection, { isNew, isHandled, onE
   known.maConn.maxWriteBufferLength = known.muxer.maConn.maxWriteBufferLength = MAX_CONNECTION_BYTES
   connection.addEventListener('close', ({ error }) => {
     if (error?.name === 'StreamBufferError') onExcess(new ProtocolViolationError('it does not read what it asked for'))
+    // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would
+    // wait for it
+    known.maConn.socket?.destroy?.()
   }, { once: true })
-  // a socket that the peer has ended would stay open until the peer has read everything, and a stopping node would wait
-  // for it
-  connection.addEventListener('close', () => { known.maConn.socket?.destroy?.() }, { once: true })
   limitFrames(known.muxer, onExcess)
   guardSend(known.muxer, connection)
   const { muxer } = known

@@ -1,5 +1,6 @@
 // The record that describes a member: how it is parsed, and which of two records is newer.
 
+import { isDeepStrictEqual } from 'node:util'
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../util/constants.js'
 import type { MemberState } from '../../api/types/group.js'
 
@@ -133,16 +134,9 @@ function isAddress (value: unknown): value is string {
 /** Whether two records of a member differ in nothing but, perhaps, their incarnation. */
 export function isSameState (a: MemberRecord, b: MemberRecord): boolean {
   return (
-    a.state === b.state &&
-    a.name === b.name &&
-    a.weight === b.weight &&
-    a.since === b.since &&
-    sameList(a.addresses, b.addresses)
+    (['state', 'name', 'weight', 'since'] as const).every(field => a[field] === b[field]) &&
+    isDeepStrictEqual(a.addresses, b.addresses)
   )
-}
-
-export function sameList (a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((item, i) => item === b[i])
 }
 
 /** Whether a member may run version 0.1, whose records have no `lease`. */

@@ -2,12 +2,13 @@
 // Currey 2017). This file holds this node's own record, and its exchanges with others. member-states.ts holds the state
 // of the others, and detector.ts finds out who is silent.
 
+import { isDeepStrictEqual } from 'node:util'
 import { Timers } from '../../util/timers.js'
 import { Candidates } from './candidates.js'
 import { Connector } from './connector.js'
 import { Detector } from './detector.js'
 import { JoinGossip } from './join-gossip.js'
-import { MAX_INCARNATION, isSameState, sameList } from './member-record.js'
+import { MAX_INCARNATION, isSameState } from './member-record.js'
 import { MemberStates } from './member-states.js'
 import { MemberTable } from './member-table.js'
 import { redialDead } from './redial-dead.js'
@@ -128,7 +129,7 @@ export class Membership {
 
   /** This node has new addresses; a new incarnation carries them to the others. */
   readdress (addresses: readonly string[]): void {
-    if (this.#isRunning && !sameList(addresses, this.self.addresses)) this.#update({ addresses })
+    if (this.#isRunning && !isDeepStrictEqual(addresses, this.self.addresses)) this.#update({ addresses })
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import { ProtocolViolationError } from '../../api/errors.js'
 import { readFigures, readQuestion, writeFigures, writeQuestion } from '../wire/figures.js'
+import { shortText, struct } from './layout.js'
 import { DONE, answer, done } from './message.js'
 import type { Figures, FiguresQuestion, LegacyFigures } from '../wire/figures.js'
 import type { Message } from './message.js'
@@ -22,9 +23,9 @@ const MAX_PEER_ID_BYTES = 128
  * The result of probing a member: it answers; it is silent, for whatever reason; or its host refuses connections, as it
  * does once the process has ended.
  */
-export type Probed = 'answers' | 'silent' | 'gone'
+export type Probed = typeof PROBED[number]
 
-const PROBED = ['gone', 'answers', 'silent'] as const satisfies readonly Probed[]
+const PROBED = ['gone', 'answers', 'silent'] as const
 
 /**
  * Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up
@@ -55,7 +56,7 @@ export const FIGURES: Message<FiguresQuestion, Figures | LegacyFigures> = {
   type: 21,
   write: writeQuestion,
   read: readQuestion,
-  answer: answer(writeFigures, readFigures),
+  answer: answer({ write: writeFigures, read: readFigures }),
   quota: 'requests',
   isUrgent: true,
   mayBeLarge: () => true
@@ -79,7 +80,6 @@ export const DAY: Message<Uint8Array, void> = {
 export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
   name: 'dismiss',
   type: 30,
-  write: (fields, { name, id }) => { fields.shortText(name).shortText(id) },
-  read: fields => ({ name: fields.shortText(), id: fields.shortText() }),
+  ...struct({ name: shortText, id: shortText }),
   answer: DONE
 }

@@ -7,6 +7,7 @@ import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
+import { namesOf } from '../wire/removal.js'
 import { DIGEST, DONE, readTicket } from './message.js'
 import type { Announced, Hop, Removal, NewValue, Ticket } from '../wire/removal.js'
 import type { FrameBody, Message } from './message.js'
@@ -132,7 +133,7 @@ export const MISSED: FrameBody<Announced[] | 'all'> = {
     let weight = 0
     for (let i = 0; i < count; i++) {
       const announced = readAnnounced(fields)
-      weight += weightOf(announced.removal)
+      weight += namesOf(announced.removal).length
       if (weight > MAX_LOGGED_REMOVALS) {
         throw new ProtocolViolationError(`more than ${MAX_LOGGED_REMOVALS} missed removals`)
       }
@@ -179,7 +180,7 @@ function writeMissed (fields: FieldWriter, missed: readonly Announced[]): boolea
   fields.u8(0).u32(missed.length)
   let weight = 0
   for (const { ticket, removal } of missed) {
-    weight += weightOf(removal)
+    weight += namesOf(removal).length
     if (weight > MAX_LOGGED_REMOVALS || !fitsOneFrame(removal)) return false
     writeRemoval(fields.f64(ticket), removal)
     if (fields.bytes.length > MAX_MISSED_BYTES) return false
@@ -189,11 +190,6 @@ function writeMissed (fields: FieldWriter, missed: readonly Announced[]): boolea
 
 function fitsOneFrame (removal: Removal): boolean {
   return removal.kind !== 'keys' || (removal.keys.length > 0 && removal.keys.length <= MAX_BATCH_KEYS)
-}
-
-/** How many entries a removal counts as in the log: one per key, otherwise one. */
-function weightOf (removal: Removal): number {
-  return removal.kind === 'keys' ? removal.keys.length : 1
 }
 
 function readAnnounced (fields: FieldReader): Announced {

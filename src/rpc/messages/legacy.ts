@@ -5,8 +5,8 @@ import type { FieldReader } from '../wire/field-reader.js'
 import type { Message } from './message.js'
 
 function legacy (name: string, type: number, reply: readonly number[]): Message<void, void> {
-  const skip = (fields: FieldReader): void => { fields.rest() }
-  return { name, type, write: () => {}, read: skip, answer: answer(() => Uint8Array.from(reply), skip) }
+  const read = (fields: FieldReader): void => { fields.rest() }
+  return { name, type, write: () => {}, read, answer: answer({ write: () => Uint8Array.from(reply), read }) }
 }
 
 /** No format and no values. The asker then sends a GET for its keys. */

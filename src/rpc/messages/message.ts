@@ -78,8 +78,8 @@ export const DIGEST = done<number>(digest => digest, digest => digest)
 export const WHETHER = done<boolean>(Number, code => code === 1)
 
 /** Declares an ANSWER, whose fields depend on the request. */
-export function answer<T> (write: FrameBody<T>['write'], read: FrameBody<T>['read']): FrameBody<T> {
-  return { type: 134, write, read }
+export function answer<T> (layout: Omit<FrameBody<T>, 'type'>): FrameBody<T> {
+  return { type: 134, ...layout }
 }
 
 // ---- to bytes and back ----

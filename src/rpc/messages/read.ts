@@ -3,6 +3,7 @@
 import { MAX_SMALL_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
+import { list, shortText, struct, text, u16, u32, whole } from './layout.js'
 import { WHETHER, answer, readTicket } from './message.js'
 import type { NewValue } from '../wire/removal.js'
 import type { Message } from './message.js'
@@ -21,9 +22,8 @@ export type ClaimId = number
 export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> = {
   name: 'claim',
   type: 31,
-  write: (fields, { number, group, key }) => { fields.f64(number).shortText(group).text(key) },
-  read: fields => ({ number: readTicket(fields), group: fields.shortText(), key: fields.text() }),
-  answer: answer((fields, id) => { fields.f64(id) }, readTicket),
+  ...struct({ number: whole, group: shortText, key: text }),
+  answer: answer(whole),
   quota: 'requests'
 }
 
@@ -62,20 +62,15 @@ export const SETTLE: Message<Settlement, boolean> = {
 export interface Age { readonly age: number, readonly ttl: number }
 
 /** The common part of the requests whose question is one key. */
-const ABOUT_KEY: Pick<Message<KeyOfGroup, unknown>, 'write' | 'read'> = {
-  write: (fields, { group, key }) => { fields.shortText(group).text(key) },
-  read: fields => ({ group: fields.shortText(), key: fields.text() })
-}
+const ABOUT_KEY = struct({ group: shortText, key: text })
 
 export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
   ...ABOUT_KEY,
   name: 'how_old',
   type: 17,
-  answer: answer(
-    (fields, found) => {
-      fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0))
-    },
-    fields => {
+  answer: answer({
+    write: (fields, found) => { fields.f64(found?.age ?? -1).u32(ttlCode(found?.ttl ?? 0)) },
+    read: fields => {
       const [age, ttl] = [fields.f64(), ttlOf(fields.u32())]
       if (age === -1 && ttl === 0) return undefined
       if (!(age >= 0 && age < Infinity) || Object.is(age, -0)) {
@@ -83,7 +78,7 @@ export const HOW_OLD: Message<KeyOfGroup, Age | undefined> = {
       }
       return { age, ttl }
     }
-  )
+  })
 }
 
 export interface KeyOfGroup { readonly group: string, readonly key: string }
@@ -93,10 +88,7 @@ export const WAITS: Message<KeyOfGroup, KeyOfGroup[]> = {
   ...ABOUT_KEY,
   name: 'waits',
   type: 19,
-  answer: answer((fields, keys) => {
-    fields.u16(keys.length)
-    for (const { group, key } of keys) fields.shortText(group).text(key)
-  }, fields => Array.from({ length: fields.u16() }, () => ({ group: fields.shortText(), key: fields.text() })))
+  answer: answer(list(u16, ABOUT_KEY))
 }
 
 /** Some of the keys that a member has in memory. @param next - where to go on; 0 = there are no more */
@@ -105,15 +97,8 @@ export interface KeysPage { readonly keys: readonly string[], readonly next: num
 export const KEYS: Message<{ readonly group: string, readonly prefix: string, readonly from: number }, KeysPage> = {
   name: 'keys',
   type: 18,
-  write: (fields, { group, prefix, from }) => { fields.shortText(group).text(prefix).u32(from) },
-  read: fields => ({ group: fields.shortText(), prefix: fields.text(), from: fields.u32() }),
-  answer: answer((fields, { keys, next }) => {
-    fields.u32(next).u16(keys.length)
-    for (const key of keys) fields.text(key)
-  }, fields => {
-    const next = fields.u32()
-    return { next, keys: Array.from({ length: fields.u16() }, () => fields.text()) }
-  }),
+  ...struct({ group: shortText, prefix: text, from: u32 }),
+  answer: answer(struct({ next: u32, keys: list(u16, text) })),
   quota: 'requests',
   mayBeLarge: () => true
 }

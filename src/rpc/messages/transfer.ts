@@ -2,10 +2,9 @@
 
 import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { readKeys, writeKeys } from '../wire/frames.js'
-import { DONE, WHETHER, answer, done, readTicket } from './message.js'
+import { f64, list, oneOf, shortText, struct, u32, whole } from './layout.js'
+import { DONE, WHETHER, answer, done } from './message.js'
 import type { Lease } from '../../store/lease.js'
-import type { FieldReader } from '../wire/field-reader.js'
-import type { FieldWriter } from '../wire/field-writer.js'
 import type { Ticket } from '../wire/removal.js'
 import type { Message } from './message.js'
 
@@ -15,6 +14,8 @@ import type { Message } from './message.js'
 //             sender ◄── PULL ── receiver
 //             sender ── the batch ──► receiver
 //   sender ◄── what was refused ── receiver
+
+const numbers = list(u32, whole)
 
 const ROLES = ['owned', 'replica'] as const
 
@@ -40,12 +41,8 @@ export interface Receipt {
 export const OFFER: Message<Offer, Receipt> = {
   name: 'offer',
   type: 40,
-  write: (fields, { id, group, role }) => { fields.f64(id).shortText(group).u8(ROLES.indexOf(role)) },
-  read: fields => ({ id: readTicket(fields), group: fields.shortText(), role: fields.oneOf(ROLES) }),
-  answer: answer(
-    (fields, { outcome, refused, epoch }) => { writeNumbers(fields.u8(OUTCOMES.indexOf(outcome)).f64(epoch), refused) },
-    fields => ({ outcome: fields.oneOf(OUTCOMES), epoch: readTicket(fields), refused: readNumbers(fields) })
-  ),
+  ...struct({ id: whole, group: shortText, role: oneOf(ROLES) }),
+  answer: answer(struct({ outcome: oneOf(OUTCOMES), epoch: whole, refused: numbers })),
   quota: 'requests',
   isSince13: true,
   mayBeLarge: () => true
@@ -81,23 +78,17 @@ export interface Pulled {
 export const PULL: Message<Pull, Pulled> = {
   name: 'pull',
   type: 41,
-  write: (fields, { id, group, mark, tickets }) => { writeNumbers(fields.f64(id).shortText(group).f64(mark), tickets) },
-  read: fields => (
-    { id: readTicket(fields), group: fields.shortText(), mark: readTicket(fields), tickets: readNumbers(fields) }
-  ),
-  answer: {
-    ...answer<Pulled>((fields, { unheard, inProgress, holding, format, records }) => {
-      writeNumbers(writeNumbers(fields, unheard), inProgress).u8(HOLDINGS.indexOf(holding)).shortText(format)
-      return records
-    }, fields => ({
-      unheard: readNumbers(fields),
-      inProgress: readNumbers(fields),
-      holding: fields.oneOf(HOLDINGS),
-      format: fields.shortText(),
-      records: fields.rest()
-    })),
+  ...struct({ id: whole, group: shortText, mark: whole, tickets: numbers }),
+  answer: answer<Pulled>({
+    ...struct<Pulled>({
+      unheard: numbers,
+      inProgress: numbers,
+      holding: oneOf(HOLDINGS),
+      format: shortText,
+      records: { write: (_fields, records) => records, read: fields => fields.rest() }
+    }),
     onLease: (pulled, lease) => { pulled.lease = lease }
-  },
+  }),
   quota: 'requests',
   isSince13: true,
   awaitsCatchUp: true,
@@ -108,33 +99,19 @@ export const PULL: Message<Pull, Pulled> = {
 export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly string[] }, void> = {
   name: 'warm_up',
   type: 42,
-  write: (fields, { group, keys }) => { writeKeys(fields.shortText(group), keys) },
-  read: fields => ({ group: fields.shortText(), keys: readKeys(fields) }),
+  ...struct({ group: shortText, keys: { write: writeKeys, read: readKeys } }),
   answer: DONE,
   quota: 'requests',
   isSince13: true,
   mayBeLarge: () => true
 }
 
-function writeNumbers (fields: FieldWriter, numbers: readonly number[]): FieldWriter {
-  fields.u32(numbers.length)
-  for (const number of numbers) fields.f64(number)
-  return fields
-}
-
-function readNumbers (fields: FieldReader): number[] {
-  const numbers: number[] = []
-  // grows with the data that is really there, not with the count that the frame announces
-  for (let left = fields.u32(); left > 0; left--) numbers.push(readTicket(fields))
-  return numbers
-}
-
 // These requests decide who takes a stopping member's position on the ring: see transfer/succession.ts.
 
 /** Whether a cluster has existed for a while; 'other' = it belongs to another application. */
-export type ClusterAge = 'new' | 'old' | 'other'
+export type ClusterAge = typeof AGES[number]
 
-const AGES = ['new', 'old', 'other'] as const satisfies readonly ClusterAge[]
+const AGES = ['new', 'old', 'other'] as const
 
 /**
  * A joining process asks whether the cluster is old enough to wait for a stopping member's position. It names its
@@ -156,8 +133,7 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
 export const NOMINATE: Message<number, boolean> = {
   name: 'heir',
   type: 29,
-  write: (fields, weight) => { fields.f64(weight) },
-  read: fields => fields.f64(),
+  ...f64,
   answer: WHETHER
 }
 
@@ -165,7 +141,6 @@ export const NOMINATE: Message<number, boolean> = {
 export const SUCCEED: Message<{ readonly name: string, readonly weight: number }, boolean> = {
   name: 'succeed',
   type: 28,
-  write: (fields, { name, weight }) => { fields.f64(weight).shortText(name) },
-  read: fields => ({ weight: fields.f64(), name: fields.shortText() }),
+  ...struct({ weight: f64, name: shortText }),
   answer: WHETHER
 }

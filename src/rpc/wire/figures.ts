@@ -6,6 +6,34 @@ import { messagePack } from '../../store/codec/message-pack.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from './field-reader.js'
 import type { FieldWriter } from './field-writer.js'
+import type { KeyOfGroup } from '../messages/read.js'
+
+// Each type of the figures is derived from the validator that checks it.
+
+type Validator<T> = (value: unknown) => value is T
+type Valid<V> = V extends Validator<infer T> ? T : never
+type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
+/** A field that may be undefined may also be left out. */
+type Fields<T> = Readonly<Partial<T> & { [Name in keyof T as undefined extends T[Name] ? never : Name]: T[Name] }>
+
+const number = (value: unknown): value is number => typeof value === 'number' && value >= 0
+const text = (value: unknown): value is string => typeof value === 'string'
+const optional = <T>(check: Validator<T>) => (value: unknown): value is T | undefined =>
+  value === undefined || check(value)
+const list = <T>(check: Validator<T>) => (value: unknown): value is readonly T[] =>
+  Array.isArray(value) && value.every(check)
+
+/** Checks an object. It throws for null and undefined. @param numbers - the fields that are numbers */
+function object<const Names extends readonly string[], T> (
+  numbers: Names,
+  others: { [Name in keyof T]: Validator<T[Name]> }
+): Validator<Numbers<Names> & Fields<T>> {
+  return (value): value is never => {
+    const fields = value as Record<string, unknown>
+    return numbers.every(name => number(fields[name])) &&
+      Object.entries<Validator<unknown>>(others).every(([name, check]) => check(fields[name]))
+  }
+}
 
 /** Counts of the last half minute. */
 const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
@@ -56,86 +84,81 @@ const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'ca
 
 export type RecentCounts = Numbers<typeof RECENT>
 
-interface NamedKey { readonly group: string, readonly key: string }
-type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
-
 /** Counts of waits, by histogram bucket; see observability/usage/usage.ts. */
 export type WaitCounts = ReadonlyArray<readonly [bucket: number, count: number]>
+const waits = list(list(number)) as Validator<WaitCounts>
 
-export interface GroupFigures extends Numbers<typeof OF_GROUP> {
-  readonly name: string
+export type GroupFigures = Valid<typeof isGroup>
+const isGroup = object(OF_GROUP, {
+  name: text,
   /** The slowest loads of the last ten minutes, slowest first. */
-  readonly slowest: ReadonlyArray<{ readonly key: string, readonly ms: number }>
+  slowest: list(object(['ms'], { key: text })),
   /** The error of the last failed load in the last ten minutes; '' = none failed. */
-  readonly failure: string
-}
+  failure: text
+})
 
-export interface PastFigures extends Numbers<typeof OF_PAST> { readonly waits: WaitCounts }
+export type PastFigures = Figures['past'][number]
 
-/** What a member has of a key. */
-export interface HeldKey {
-  readonly where: 'main' | 'stale' | 'hot'
-  /** Size of the encoded value. */
-  readonly bytes: number
-  /** Milliseconds since the value was loaded; 0 for a copy. */
-  readonly age: number
-  /** Milliseconds for which the value is still fresh; Infinity = no end. */
-  readonly ttl: number
-  readonly tags: readonly string[]
-}
+/**
+ * What a member has of a key. `bytes` is the size of the encoded value; `age` the time since it was loaded, 0 for a
+ * copy; `ttl` the time for which it is still fresh, Infinity = no end.
+ */
+export type HeldKey = Valid<typeof isHeld>
+const isHeld = object(['bytes', 'age', 'ttl'], { where: text as Validator<'main' | 'stale' | 'hot'>, tags: list(text) })
 
-/** Something that a member saw happen to another one. */
-export interface MemberEvent {
+/** Something that a member saw happen to another one, `ago` milliseconds ago. */
+export type MemberEvent = Valid<typeof isEvent>
+const isEvent = object(['ago'], {
   /** 'dismiss': somebody said that a member which died is not expected back. */
-  readonly kind: 'join' | 'leave' | 'fail' | 'dismiss'
-  readonly name: string
+  kind: text as Validator<'join' | 'leave' | 'fail' | 'dismiss'>,
+  name: text,
   /** Its peer id. */
-  readonly id: string
-  /** Milliseconds since the event. */
-  readonly ago: number
-}
+  id: text
+})
 
 /** What takes the memory of a group at a member, the heaviest first, and the slowest loads of the last ten minutes. */
-export interface GroupHoldings {
-  readonly name: string
-  readonly largest: ReadonlyArray<{ readonly key: string, readonly bytes: number }>
-  /** Totals by key prefix. */
-  readonly beginnings: ReadonlyArray<{ readonly beginning: string, readonly bytes: number, readonly items: number }>
-  readonly slow: ReadonlyArray<{ readonly key: string, readonly ms: number, readonly ago: number }>
-}
+export type GroupHoldings = News['holdings'][number]
 
 /** The part of a member's report that changes seldom, and is sent only on request. */
-export interface News {
+export type News = Valid<typeof isNews>
+const isNews = object([], {
   /** Where its HTTP server listens, as `127.0.0.1:4580`; '' = it has none. */
-  readonly door: string
+  door: text,
   /** The latest first. */
-  readonly events: readonly MemberEvent[]
+  events: list(isEvent),
   /** Members that died, and neither came back nor were replaced or dismissed. */
-  readonly missing: ReadonlyArray<Omit<MemberEvent, 'kind'>>
+  missing: list(object(['ago'], { name: text, id: text })),
   /** Holdings of the largest groups. */
-  readonly holdings: readonly GroupHoldings[]
+  holdings: list(object([], {
+    name: text,
+    largest: list(object(['bytes'], { key: text })),
+    /** Totals by key prefix. */
+    beginnings: list(object(['bytes', 'items'], { beginning: text })),
+    slow: list(object(['ms', 'ago'], { key: text }))
+  })),
   /** The last day's figures in base64, if the question asked for them; see observability/day.ts. */
-  readonly day?: string
-}
+  day: optional(text)
+})
 
-export interface Figures {
+export type Figures = Valid<typeof isFigures>
+const isFigures = object([], {
   /** The version of this package. */
-  readonly version: string
+  version: text,
   /** For example `Node.js 22.1.0`. */
-  readonly runtime: string
-  readonly process: Numbers<typeof OF_PROCESS>
+  runtime: text,
+  process: object(OF_PROCESS, {}),
   /** How long callers waited for what was not in the memory of the process. */
-  readonly waits: WaitCounts
-  readonly groups: readonly GroupFigures[]
+  waits,
+  groups: list(isGroup),
   /** Keys that callers ask for most, with gets a second. */
-  readonly hottest: ReadonlyArray<NamedKey & { readonly rate: number }>
+  hottest: list(object(['rate'], { group: text, key: text })),
   /** What the member holds for each key of the question, in the same order. */
-  readonly held: ReadonlyArray<HeldKey | undefined>
+  held: list(optional(isHeld)),
   /** The oldest first. */
-  readonly past: readonly PastFigures[]
+  past: list(object(OF_PAST, { waits })),
   /** Present if the question asked for news. */
-  readonly news?: News
-}
+  news: optional(isNews)
+})
 
 /** What is read of the figures of version 0.1, which have another form. */
 export interface LegacyFigures { readonly isOld: true, readonly groups: ReadonlyArray<{ readonly name: string }> }
@@ -147,7 +170,7 @@ export interface FiguresQuestion {
   /** Whether the news are to have the last day. */
   readonly day?: boolean
   /** At most 255. */
-  readonly keys: readonly NamedKey[]
+  readonly keys: readonly KeyOfGroup[]
   /** The asker runs version 0.1, which cannot read the answer. */
   readonly isOld?: boolean
 }
@@ -182,7 +205,7 @@ export function readFigures (fields: FieldReader): Figures | LegacyFigures {
   if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return readLegacy(new FieldReader(bytes, 0))
   try {
     const figures = codec.decode(bytes)
-    if (isFigures(figures)) return figures as Figures
+    if (isFigures(figures)) return figures
   } catch {
     // reported below
   }
@@ -213,43 +236,3 @@ function readLegacy (fields: FieldReader): LegacyFigures {
   })
   return { isOld: true, groups }
 }
-
-type Validator = (value: unknown) => boolean
-
-const number: Validator = value => typeof value === 'number' && value >= 0
-const text: Validator = value => typeof value === 'string'
-const optional = (check: Validator): Validator => value => value === undefined || check(value)
-const list = (check: Validator): Validator => value => Array.isArray(value) && value.every(check)
-
-/** Checks an object. It throws for null and undefined. @param numbers - the fields that are numbers */
-function object (numbers: readonly string[], others: Record<string, Validator> = {}): Validator {
-  return value => {
-    const fields = value as Record<string, unknown>
-    return numbers.every(name => number(fields[name])) &&
-      Object.entries(others).every(([name, check]) => check(fields[name]))
-  }
-}
-
-const waits = list(list(number))
-const isFigures = object([], {
-  version: text,
-  runtime: text,
-  process: object(OF_PROCESS),
-  waits,
-  groups: list(object(OF_GROUP, { name: text, slowest: list(object(['ms'], { key: text })), failure: text })),
-  hottest: list(object(['rate'], { group: text, key: text })),
-  held: list(optional(object(['bytes', 'age', 'ttl'], { where: text, tags: list(text) }))),
-  past: list(object(OF_PAST, { waits })),
-  news: optional(object([], {
-    door: text,
-    events: list(object(['ago'], { kind: text, name: text, id: text })),
-    missing: list(object(['ago'], { name: text, id: text })),
-    holdings: list(object([], {
-      name: text,
-      largest: list(object(['bytes'], { key: text })),
-      beginnings: list(object(['bytes', 'items'], { beginning: text })),
-      slow: list(object(['ms', 'ago'], { key: text }))
-    })),
-    day: optional(text)
-  }))
-})

@@ -12,9 +12,6 @@ interface LongFrame {
   left: number
 }
 
-/** The next bytes of a frame, and how many follow them. */
-interface Piece { readonly id: number, readonly left: number, readonly parts: readonly Uint8Array[] }
-
 /**
  * Sends long frames piece by piece, so that short ones do not wait for them. It sends one at a time, so that the
  * receiver has only one to put together, and picks the shortest waiting frame next.
@@ -66,7 +63,8 @@ export class LongFrames {
     this.#waiting.length = 0
   }
 
-  next (): Piece | undefined {
+  /** Returns the next bytes of a frame as `parts`, and as `left` how many follow them. */
+  next (): LongFrame | undefined {
     const frame = this.#current ??= this.#waiting.pop()
     if (frame === undefined) return undefined
     const { id } = frame

@@ -53,7 +53,8 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
   for (const name of new Set(['name', ...Object.keys(thrown), ...HTTP_FIELDS])) {
     try {
       const own = (thrown as Record<string, unknown>)[name]
-      const value = name === 'name' ? nameOf(thrown) : name === 'headers' ? plainHeaders(own) : own
+      const value =
+        name === 'name' ? nameOf(thrown) : name === 'headers' && own instanceof Headers ? Object.fromEntries(own) : own
       if (!isDetail(name) || !isPlainData(value) || (name === 'name' && value === 'Error')) continue
       const bytes = codec.encode({ [name]: value }).byteLength
       if (bytes > Math.min(left, MAX_DETAIL_BYTES)) continue
@@ -74,10 +75,6 @@ function nameOf (thrown: object): unknown {
   }
   const { name: className, prototype } = thrown.constructor as unknown as { name: string; prototype: object }
   return className === '' || Object.hasOwn(prototype, 'name') ? name : className
-}
-
-function plainHeaders (headers: unknown): unknown {
-  return headers instanceof Headers ? Object.fromEntries(headers) : headers
 }
 
 /** Whether to send a property: `name`, and any that errors do not all have. */
@@ -120,44 +117,37 @@ export function cutText (text: string): Buffer {
   return bytes.subarray(0, end)
 }
 
-/** Parses the size and the limit of a value that is too large. The defaults cover a peer that breaks the protocol. */
-function sizesIn (message: string): { bytes: number, limit: number } {
-  const [bytes, limit] = message.split(' ').map(Number)
-  return { bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES }
-}
-
-/** Parses the members that a removal did not reach. A long list has only the first ones. */
-function peersIn (message: string): PeerId[] {
-  // the last one may have been cut off in its middle
-  return message.split(' ').flatMap(id => parsePeerId(id) ?? [])
-}
-
 /** Rebuilds the error of another member. An unknown status becomes a plain Error. */
 export function toError (failure: Failure, group: string, key: string, peerId: PeerId): Error {
   const { status, message, details, displayName } = failure
   const cause = causeOf(message, details)
+  const peer = peerId.toString()
   switch (status) {
     case Status.loadFailed:
       return new LoadError({ group, key, peerId, displayName, cause })
     case Status.codecFailed:
       return new CodecError({ group, key, peerId, cause, action: 'encode' })
-    case Status.valueTooLarge:
-      return new ValueTooLargeError({ group, key, peerId, ...sizesIn(message) })
+    case Status.valueTooLarge: {
+      // the defaults cover a peer that breaks the protocol
+      const [bytes, limit] = message.split(' ').map(Number)
+      return new ValueTooLargeError({ group, key, peerId, bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES })
+    }
     case Status.groupNotFound:
       return new GroupNotFoundError(group, peerId)
     case Status.overloaded:
-      return new OverloadedError(`${peerId.toString()}: ${message}`)
+      return new OverloadedError(`${peer}: ${message}`)
     case Status.stopped:
-      return new ConnectionLostError(`${peerId.toString()} is stopping`)
+      return new ConnectionLostError(`${peer} is stopping`)
     case Status.cancelled:
-      return new AbortError(`${peerId.toString()}: ${message}`)
+      return new AbortError(`${peer}: ${message}`)
     case Status.invalidationIncomplete:
       return new InvalidationIncompleteError({
         group,
-        members: peersIn(message),
-        cause: new Error(`${peerId.toString()} could not complete it`)
+        // a long list has only the first ones, and the last of those may have been cut off in its middle
+        members: message.split(' ').flatMap(id => parsePeerId(id) ?? []),
+        cause: new Error(`${peer} could not complete it`)
       })
     default:
-      return new Error(`${peerId.toString()} could not answer: ${message}`)
+      return new Error(`${peer} could not answer: ${message}`)
   }
 }

@@ -19,14 +19,7 @@ export const VIEWS: ReadonlyArray<new (buffer: ArrayBuffer) => ArrayBufferView> 
   DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array,
   Float64Array, BigInt64Array, BigUint64Array
 ]
-const ERRORS: Readonly<Record<string, ErrorConstructor>> = {
-  EvalError,
-  RangeError,
-  ReferenceError,
-  SyntaxError,
-  TypeError,
-  URIError
-}
+const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError]
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
 const LEFT_OUT = Symbol('left out')
 const ADVICE = 'return plain data from the loader, or give the group a codec'
@@ -438,10 +431,7 @@ function bytesOf (value: unknown): Buffer {
 
 /** Rebuilds a typed array that msgpackr does not know, if this version of Node.js has it. */
 function viewOf (value: unknown, name: unknown): unknown {
-  const Kind =
-    name === 'Float16Array'
-      ? ((globalThis as Record<string, unknown>)[name] as new (buffer: ArrayBufferLike) => unknown)
-      : undefined
+  const Kind = name === 'Float16Array' ? Reflect.get(globalThis, name) as typeof VIEWS[number] | undefined : undefined
   if (Kind === undefined) throw new TypeError(`there is no ${String(name)} in this version of Node.js`)
   return new Kind(new Uint8Array(bytesOf(value)).buffer)
 }
@@ -458,7 +448,7 @@ function errorOf (name: string, message: string, stack: string): Error {
   const error =
     name === 'AggregateError'
       ? new AggregateError([], message)
-      : new (Object.hasOwn(ERRORS, name) ? (ERRORS[name] as ErrorConstructor) : Error)(message)
+      : new (ERRORS.find(Kind => Kind.name === name) ?? Error)(message)
   const define = (key: string, value: string): void => {
     Object.defineProperty(error, key, { value, configurable: true, writable: true, enumerable: false })
   }

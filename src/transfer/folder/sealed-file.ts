@@ -111,8 +111,8 @@ export class SealedWriter {
   readonly #storage: Storage
   readonly #path: string
   readonly #seal: Seal
-  /** The file's first line; undefined once it is written. */
-  #head: Uint8Array | undefined
+  /** The file's first line, until it is written. */
+  readonly #head: Uint8Array[]
   #waiting: Uint8Array[] = []
   #bytes = 0
   /** Bytes of all records added so far, whether written or waiting. */
@@ -123,7 +123,7 @@ export class SealedWriter {
     this.#storage = storage
     this.#path = path
     this.#seal = new Seal(key, salt)
-    this.#head = Buffer.from(`groupcache values, format ${FORMAT}, secret ${key.id}, ${salt.toString('hex')}\n`)
+    this.#head = [Buffer.from(`groupcache values, format ${FORMAT}, secret ${key.id}, ${salt.toString('hex')}\n`)]
   }
 
   /** Adds a record, and copies its bytes. @returns a promise, if the caller has to wait before it adds more */
@@ -146,16 +146,13 @@ export class SealedWriter {
     const all = Buffer.concat(this.#waiting)
     this.#waiting = []
     this.#bytes = 0
-    const pieces = this.#head === undefined ? [] : [this.#head]
-    this.#head = undefined
+    const append = (part: Uint8Array, isLast: boolean): Promise<void> =>
+      this.#storage.append(this.#path, Buffer.concat([...this.#head.splice(0), this.#seal.seal(part, isLast)]))
     let from = 0
     for (; all.length - from > PART_BYTES; from += PART_BYTES) {
-      await this.#storage.append(
-        this.#path,
-        Buffer.concat([...pieces.splice(0), this.#seal.seal(all.subarray(from, from + PART_BYTES), false)])
-      )
+      await append(all.subarray(from, from + PART_BYTES), false)
     }
-    await this.#storage.append(this.#path, Buffer.concat([...pieces, this.#seal.seal(all.subarray(from), isLast)]))
+    await append(all.subarray(from), isLast)
   }
 }
 
@@ -206,7 +203,7 @@ function openerOf (line: string, keys: readonly FolderKey[]): Seal {
   if (Number(format) !== FORMAT) {
     throw new UnusableFileError(`it has format ${format}, and this version of groupcache reads format ${FORMAT}`)
   }
-  const key = [...keys, ...(keys.length === 0 ? [NO_SECRET] : [])].find(key => key.id === id)
+  const key = (keys.length === 0 ? [NO_SECRET] : keys).find(key => key.id === id)
   if (key === undefined) {
     throw new UnusableFileError(
       id === NO_SECRET.id
@@ -269,7 +266,11 @@ class Incoming {
   /** @returns bytes that the next call writes over */
   async take (count: number): Promise<Uint8Array> {
     for (let at = 0; at < count;) {
-      if (this.#waiting.length === 0) await this.#more()
+      if (this.#waiting.length === 0) {
+        const next = await this.#source.next()
+        if (next.done === true) throw new UnusableFileError('it was cut off')
+        this.#waiting = next.value
+      }
       const piece = this.#waiting.subarray(0, count - at)
       this.#waiting = this.#waiting.subarray(piece.length)
       this.#taken.set(piece, at)
@@ -289,11 +290,5 @@ class Incoming {
       line += letter
     }
     throw new UnusableFileError('it does not begin as a file of groupcache')
-  }
-
-  async #more (): Promise<void> {
-    const next = await this.#source.next()
-    if (next.done === true) throw new UnusableFileError('it was cut off')
-    this.#waiting = next.value
   }
 }

@@ -266,7 +266,7 @@ describe('a kind of request that is declared apart', () => {
     type: 200,
     write: (fields, text) => { fields.text(text) },
     read: fields => fields.text(),
-    answer: answer((_fields, text) => Buffer.from(text), fields => fields.restAsText())
+    answer: answer({ write: (_fields, text) => Buffer.from(text), read: fields => fields.restAsText() })
   }
 
   it('is answered by a peer that knows it', async () => {
