@@ -61,7 +61,7 @@ export async function clusterSecurity (init: ClusterSecurityInit = {}): Promise<
 export async function secureCluster (
   init: ClusterSecurityInit
 ): Promise<ClusterSecurity & { mayJoin: (id: string) => boolean }> {
-  const known = optionsObject<ClusterSecurityInit>('options', init, ['cluster', 'secret', 'allow'])
+  const known = optionsObject('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
   const secrets = secretsOption(known.secret)
   const gate = new Gate(allowOption(known.allow), systemClock)

@@ -34,7 +34,10 @@ export function consumeAtOnce (List = Uint8ArrayList): void {
   }
   const { consume } = lists
   lists.consume = function (bytes) {
-    const parts = this.bufs.length > FEW && bytes < this.length ? wholeParts(this.bufs, bytes) : 0
+    let left = bytes
+    // how many leading parts the first `bytes` bytes cover completely
+    const parts =
+      this.bufs.length > FEW && bytes < this.length ? this.bufs.findIndex(part => (left -= part.length) < 0) : 0
     if (parts > FEW) {
       const gone = this.bufs.splice(0, parts).reduce((sum, part) => sum + part.length, 0)
       this.length -= gone
@@ -42,10 +45,4 @@ export function consumeAtOnce (List = Uint8ArrayList): void {
     }
     consume.call(this, bytes)
   }
-}
-
-/** How many leading parts the first `bytes` bytes cover completely. */
-function wholeParts (parts: readonly Uint8Array[], bytes: number): number {
-  let left = bytes
-  return parts.findIndex(part => (left -= part.length) < 0)
 }

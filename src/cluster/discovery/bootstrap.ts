@@ -51,7 +51,7 @@ const TRY_OTHERS_AFTER = 1_000
  */
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
   if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)
-  const known = optionsObject<BootstrapInit>('bootstrap options', init, ['clock', 'random', 'lookup'])
+  const known = optionsObject('bootstrap options', init, ['clock', 'random', 'lookup'])
   const { clock = systemClock, random = Math.random, lookup = systemLookup as Lookup } = known
   const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress)
   // an address that is listed twice is dialled once

@@ -15,7 +15,7 @@ export interface MdnsInit {
 
 /** Finds the nodes of the same cluster on the LAN. Clouds have no multicast: use dns, bootstrap or pull there. */
 export function mdns (init: MdnsInit = {}): Discovery {
-  const known = optionsObject<MdnsInit>('mdns options', init, ['interval'])
+  const known = optionsObject('mdns options', init, ['interval'])
   const interval = durationOption('mdns interval', known.interval, 10_000)
   return context => new MulticastSource(context, { isLocal: false, interval, clock: systemClock })
 }
@@ -32,7 +32,7 @@ export interface HostInit {
  * leaves the loopback interface, and only loopback addresses are announced.
  */
 export function host (init: HostInit = {}): Discovery {
-  const known = optionsObject<HostInit>('host options', init, ['interval', 'clock'])
+  const known = optionsObject('host options', init, ['interval', 'clock'])
   const interval = durationOption('host interval', known.interval, 5_000)
   return context => new MulticastSource(context, { isLocal: true, interval, clock: known.clock ?? systemClock })
 }

@@ -27,7 +27,7 @@ export interface PullInit {
  */
 export function pull (fn: PullFunction, init: PullInit = {}): Discovery {
   functionOption('pull', fn)
-  const known = optionsObject<PullInit>('pull options', init, ['interval', 'clock'])
+  const known = optionsObject('pull options', init, ['interval', 'clock'])
   const interval = durationOption('pull interval', known.interval, 10_000)
   return context => polling(context, { what: 'pull', interval, query: fn, clock: known.clock })
 }

@@ -14,7 +14,7 @@ type Validator<T> = (value: unknown) => value is T
 type Valid<V> = V extends Validator<infer T> ? T : never
 type Numbers<Names extends readonly string[]> = Readonly<Record<Names[number], number>>
 /** A field that may be undefined may also be left out. */
-type Fields<T> = Readonly<Partial<T> & { [Name in keyof T as undefined extends T[Name] ? never : Name]: T[Name] }>
+type WithOptional<T> = Readonly<Partial<T> & { [Name in keyof T as undefined extends T[Name] ? never : Name]: T[Name] }>
 
 const number = (value: unknown): value is number => typeof value === 'number' && value >= 0
 const text = (value: unknown): value is string => typeof value === 'string'
@@ -27,7 +27,7 @@ const list = <T>(check: Validator<T>) => (value: unknown): value is readonly T[]
 function object<const Names extends readonly string[], T> (
   numbers: Names,
   others: { [Name in keyof T]: Validator<T[Name]> }
-): Validator<Numbers<Names> & Fields<T>> {
+): Validator<Numbers<Names> & WithOptional<T>> {
   return (value): value is never => {
     const fields = value as Record<string, unknown>
     return numbers.every(name => number(fields[name])) &&
