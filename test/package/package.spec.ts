@@ -160,7 +160,7 @@ describe('the package', function () {
       console.log(await cache.group('g', { load: () => new Error().stack }).get('k'))
       await cache.stop()
     })`
-    const [, className = '', method = ''] = /at ([A-Z]\w{3,})\.(\w+) \(.*\bdist\//.exec(await run('--eval', code)) ?? expect.fail('no frame names a class')
+    const [, className = '', method = ''] = /at (?!Object\.)([A-Z]\w{3,})\.(\w+) \(.*\bdist\//.exec(await run('--eval', code)) ?? expect.fail('no frame names a class')
     for (const flag of ['--enable-source-maps', '--import=tsx']) {
       const frame = new RegExp(`at ${className}\\.${method} \\(.*\\b(src/.+\\.ts):(\\d+)`).exec(await run(flag, '--eval', code))
       const [, file = '', line] = frame ?? expect.fail(`${flag}: no frame of ${className}.${method} names a source file`)
