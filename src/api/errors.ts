@@ -2,8 +2,7 @@
 // Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
 // AbortError.
 
-import { NotStartedError } from '@libp2p/interface'
-import type { PeerId } from '@libp2p/interface'
+import { NotStartedError, type PeerId } from '@libp2p/interface'
 
 export interface KeyErrorInit {
   group: string

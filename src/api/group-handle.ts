@@ -2,8 +2,8 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
-import { GET, GET_MANY, REMOVE, traced } from '../observability/tracing.js'
-import { Batch, getOne } from '../read/batch.js'
+import { GET, GET_MANY, REMOVE, traced, type GetTrace, type RemoveTrace } from '../observability/tracing.js'
+import { Batch, getOne, type GetReport, type WaitOptions } from '../read/batch.js'
 import { jittered } from '../read/load-run.js'
 import { warnOfMissingReturn } from '../read/loader-warnings.js'
 import { ageOf, keysOf, locate } from '../read/locate.js'
@@ -16,8 +16,6 @@ import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
   tagOption, tagsOption
 } from './validation.js'
-import type { GetTrace, RemoveTrace } from '../observability/tracing.js'
-import type { GetReport, WaitOptions } from '../read/batch.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { ObtainedClaim } from '../read/claimant.js'
 import type { Removal } from '../rpc/wire/removal.js'

@@ -1,7 +1,9 @@
 // The object that an application holds: it assembles a node from its parts, starts and stops them, and implements the
 // public API of the cluster.
 
-import { NotStartedError, serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import {
+  NotStartedError, serviceCapabilities, serviceDependencies, type PeerId, type Startable
+} from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
 import { createHash } from 'node:crypto'
 import { uptime } from 'node:os'
@@ -23,7 +25,7 @@ import { valuesOfMember } from '../transfer/folder/of-member.js'
 import { folderKeysOf } from '../transport/cluster-security.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { availableMemory } from '../util/available-memory.js'
-import { systemClock } from '../util/clock.js'
+import { systemClock, type Timer } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { deduplicated, warnOnce } from '../util/warnings.js'
@@ -32,14 +34,12 @@ import { checkOptions } from './group-handle.js'
 import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
-import { settingsOf } from './settings.js'
+import { settingsOf, type Settings } from './settings.js'
 import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { CacheGroup } from '../read/cache-group.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
-import type { Timer } from '../util/clock.js'
-import type { Settings } from './settings.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
 import type {
   Groupcache,
@@ -49,7 +49,6 @@ import type {
   GroupcacheStats
 } from './types/groupcache.js'
 import type { MemoizeOptions, Memoized } from './types/memoize.js'
-import type { PeerId, Startable } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** Share of the available memory that a store uses for values. It does nothing else, so it gets more than others. */

@@ -3,9 +3,9 @@
 
 import '../util/polyfills.js'
 import { identify } from '@libp2p/identify'
-import { InvalidParametersError } from '@libp2p/interface'
+import { InvalidParametersError, type PrivateKey } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
-import { createLibp2p } from 'libp2p'
+import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
@@ -28,8 +28,6 @@ import type {
   StandaloneGroupcache
 } from './types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
-import type { PrivateKey } from '@libp2p/interface'
-import type { Libp2pOptions } from 'libp2p'
 
 /**
  * Without this, workers of node:cluster (and so of PM2) would share one port and be mistaken for each other. libp2p's

@@ -1,7 +1,7 @@
 // A service with a libp2p node of its own. Its `start` and `stop` start and stop the node, which in turn starts and
 // stops the service.
 
-import { serviceCapabilities, serviceDependencies } from '@libp2p/interface'
+import { serviceCapabilities, serviceDependencies, type Libp2p, type PeerId, type Startable } from '@libp2p/interface'
 import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
 import { listenErrorOf } from '../transport/error-texts.js'
 import { GonePeers } from '../transport/gone-peers.js'
@@ -9,7 +9,6 @@ import { leftoverTimers } from '../transport/leftover-timers.js'
 import { EventLoopHold } from '../transport/event-loop-hold.js'
 import { GroupcacheService } from './groupcache-service.js'
 import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from './types/groupcache.js'
-import type { Libp2p, PeerId, Startable } from '@libp2p/interface'
 
 /**
  * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:

@@ -3,8 +3,7 @@
 import { constants } from 'node:os'
 import { warn } from '../util/warnings.js'
 import { ofProcess } from '../util/of-process.js'
-import { endServer, stopOptions } from './web-server.js'
-import type { StopOptions } from './web-server.js'
+import { endServer, stopOptions, type StopOptions } from './web-server.js'
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 

@@ -4,8 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
 import { show } from './errors.js'
-import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../util/units.js'
-import type { Units } from '../util/units.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
 
 /** Characters of a DNS name, the dot at its end included. */
 const MAX_HOSTNAME = 254

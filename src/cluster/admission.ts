@@ -1,6 +1,6 @@
 // Adds, replaces and removes peers that the user or a discovery source names by address.
 
-import { InvalidParametersError } from '@libp2p/interface'
+import { InvalidParametersError, type Connection, type PeerId } from '@libp2p/interface'
 import { HandshakeRefusedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
 import { refuse } from '../api/validation.js'
 import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transport/addresses.js'
@@ -14,7 +14,6 @@ import type { TableExchange } from '../rpc/table-exchange.js'
 import type { Network } from '../rpc/network.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { View } from './view.js'
-import type { Connection, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 export interface AdmissionInit {

@@ -1,10 +1,8 @@
 // Manual membership: the members are this node and the peers that the user or discovery names.
 
 import { isDeepStrictEqual } from 'node:util'
-import { every } from '../util/clock.js'
-import { describedBy } from './membership/member-record.js'
-import type { Clock } from '../util/clock.js'
-import type { MemberRecord } from './membership/member-record.js'
+import { every, type Clock } from '../util/clock.js'
+import { describedBy, type MemberRecord } from './membership/member-record.js'
 import type { MemberChange } from './membership/member-states.js'
 
 /**

@@ -1,9 +1,8 @@
 // Tracks this node's addresses. libp2p knows them only once it listens, and they may change.
 
-import { every } from '../util/clock.js'
+import { every, type Clock } from '../util/clock.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
 import { FailureFilter } from '../util/failure-filter.js'
-import type { Clock } from '../util/clock.js'
 import type { GroupcacheComponents } from '../api/types/groupcache.js'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'

@@ -2,9 +2,8 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { untilAborted } from '../util/abort-signal.js'
-import { rightAfter } from '../util/clock.js'
+import { rightAfter, type Clock } from '../util/clock.js'
 import { Search } from './discovery/search.js'
-import type { Clock } from '../util/clock.js'
 import type { NameCheck } from './name-check.js'
 import type { View } from './view.js'
 

@@ -3,12 +3,11 @@
 
 import { rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
-import { View } from './view.js'
+import { View, type ViewInit } from './view.js'
 import { dropOldest } from '../util/limits.js'
 import type { Member } from '../api/types/group.js'
 import type { MemberRecord } from './membership/member-record.js'
 import type { MemberChange } from './membership/member-states.js'
-import type { ViewInit } from './view.js'
 
 export interface RosterInit extends Omit<ViewInit, 'onGroupsChanged'> {
   self: MemberRecord

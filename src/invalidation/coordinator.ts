@@ -11,16 +11,12 @@
 // the tag.
 
 import { ConnectionLostError, GroupNotFoundError } from '../api/errors.js'
-import { SET, removing } from '../rpc/messages/invalidation.js'
-import { EVERY_GROUP } from '../rpc/wire/removal.js'
+import { SET, removing, type Setting } from '../rpc/messages/invalidation.js'
+import { EVERY_GROUP, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'
-import { digestOf } from './notifier.js'
-import { Part } from './removal-log.js'
-import type { Setting } from '../rpc/messages/invalidation.js'
-import type { Announced, Hop, Removal, NewValue, Ticket } from '../rpc/wire/removal.js'
-import type { Notifier } from './notifier.js'
+import { digestOf, type Notifier } from './notifier.js'
+import { Part, type RemovalLog } from './removal-log.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
-import type { RemovalLog } from './removal-log.js'
 
 /** The options of a request that asks a member to carry out a removal. */
 export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }

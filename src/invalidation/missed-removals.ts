@@ -1,15 +1,13 @@
 // Applies removals that this member hears of late, and passes them on to the peers that may have missed them too.
 
 import { CATCH_UP } from '../rpc/messages/invalidation.js'
-import { EVERY_GROUP, namesOf } from '../rpc/wire/removal.js'
+import { EVERY_GROUP, namesOf, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
-import { Part } from './removal-log.js'
-import type { Announced, Removal, Ticket } from '../rpc/wire/removal.js'
+import { Part, type RemovalLog } from './removal-log.js'
 import type { Coordinator } from './coordinator.js'
 import type { Notifier } from './notifier.js'
 import type { Ports } from './ports.js'
-import type { RemovalLog } from './removal-log.js'
 
 /** A member asks for the removals of so many milliseconds to get all that a peer remembers. */
 export const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN

@@ -7,12 +7,11 @@
 // The indexes hold only numbers, so they reach much further back than the text.
 
 import { hash32 } from '../cluster/ring/hash-ring.js'
-import { EVERY_GROUP, bytesOf, namesOf } from '../rpc/wire/removal.js'
+import { EVERY_GROUP, bytesOf, namesOf, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
 import {
   MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR
 } from '../util/constants.js'
 import { RowIndex, TIME, VALUE } from './row-index.js'
-import type { Announced, Removal, Ticket } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 
 /** What this member did about a removal. */

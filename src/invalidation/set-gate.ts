@@ -1,15 +1,13 @@
 // Holds a set back at its owner while that member is catching up on removals, and then decides whether the value may
 // still be stored.
 
-import { removalOf } from './coordinator.js'
-import { Part } from './removal-log.js'
+import { removalOf, type Coordinator } from './coordinator.js'
+import { Part, type RemovalLog } from './removal-log.js'
 import type { Setting } from '../rpc/messages/invalidation.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 import type { CatchUp } from './catch-up.js'
-import type { Coordinator } from './coordinator.js'
 import type { ReadFence } from './read-fence.js'
-import type { RemovalLog } from './removal-log.js'
 
 export class SetGate {
   readonly #clock: Clock

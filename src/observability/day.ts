@@ -2,8 +2,7 @@
 // that leaves, so the charts of the live page survive a deploy. The member that serves the page adds up the days of all
 // members.
 
-import { NOTHING } from './rates.js'
-import type { Rates } from './rates.js'
+import { NOTHING, type Rates } from './rates.js'
 
 const MINUTES = 24 * 60
 const ADDITIVE = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const

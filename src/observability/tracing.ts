@@ -3,8 +3,7 @@
 // Observer; without one nothing is timed.
 
 import { AsyncResource } from 'node:async_hooks'
-import { tracingChannel } from 'node:diagnostics_channel'
-import type { Channel } from 'node:diagnostics_channel'
+import { tracingChannel, type Channel } from 'node:diagnostics_channel'
 
 /** A get by a caller in this process. */
 export interface GetTrace {

@@ -8,12 +8,11 @@
 // removal. Then the next waiting claimant gets the claim, or the value that was set.
 
 import { AbortError } from '@libp2p/interface'
-import { NotMadeError } from './loads.js'
+import { NotMadeError, type Loads } from './loads.js'
 import type { ClaimId, Settlement } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Flight } from './flights.js'
 import type { GroupState } from './group-state.js'
-import type { Loads } from './loads.js'
 
 export class Claims<V> {
   readonly #group: GroupState<V>

@@ -7,10 +7,9 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../api/errors.js'
-import { WAITS } from '../rpc/messages/read.js'
+import { WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { addTo } from '../util/limits.js'
 import type { Logger } from '@libp2p/interface'
-import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { Clock } from '../util/clock.js'
 import type { Flight } from './flights.js'
 import type { Peers } from './peers.js'

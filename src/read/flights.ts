@@ -3,10 +3,9 @@
 // still get the result, but nobody joins them, and the result is not kept.
 
 import { AbortError } from '@libp2p/interface'
-import { Cancellation } from '../util/cancellation.js'
+import { Cancellation, type Abortable } from '../util/cancellation.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
-import type { Abortable } from '../util/cancellation.js'
 
 /** The encoded value that a flight lands with. */
 export interface FlightResult extends Content {

@@ -13,10 +13,9 @@ import {
 import { inThisContext } from '../observability/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { MAX_ASKED } from '../util/constants.js'
-import { NOTHING } from './flights.js'
+import { NOTHING, type Flight } from './flights.js'
 import type { GetReceiver } from '../rpc/pending-get.js'
 import type { Value } from '../rpc/wire/ask.js'
-import type { Flight } from './flights.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 

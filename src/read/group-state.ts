@@ -1,21 +1,19 @@
 // What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
 
-import { NotStartedError } from '@libp2p/interface'
+import { NotStartedError, type Logger } from '@libp2p/interface'
 import { CodecError, PeerUnreachableError } from '../api/errors.js'
 import { LoadTimes } from '../observability/usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
 import { MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
 import { CycleDetector } from './cycle-detector.js'
 import { Encoder } from './encoder.js'
-import { Flights, NOTHING } from './flights.js'
+import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
 import { Round } from './round.js'
-import type { Logger } from '@libp2p/interface'
 import type { Member } from '../api/types/group.js'
 import type { Observer } from '../observability/tracing.js'
 import type { Usage } from '../observability/usage/usage.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { Clock } from '../util/clock.js'
-import type { Flight, FlightResult } from './flights.js'
 import type { KeyOwners, Peers, TransferHooks } from './peers.js'
 import type { GroupSettings } from './settings.js'
 

@@ -4,13 +4,12 @@
 import { LoadError, isLoadFailure } from '../api/errors.js'
 import { LOAD, traced } from '../observability/tracing.js'
 import { Cancellation } from '../util/cancellation.js'
-import { LoadQueue } from './load-queue.js'
+import { LoadQueue, type QueuedLoad } from './load-queue.js'
 import { LoadRun } from './load-run.js'
 import type { LoadContext } from '../api/types/group.js'
 import type { BackOff, LoadReason } from './back-off.js'
 import type { Flight, FlightResult, OnResult } from './flights.js'
 import type { GroupState } from './group-state.js'
-import type { QueuedLoad } from './load-queue.js'
 
 /** After a call throws, single keys probe whether the source is down. So many probes may fail in a row. */
 const MAX_PROBES = 5

@@ -1,11 +1,10 @@
 // Finds out what members hold, without loading anything: where a key is, how old its value is, and which keys exist.
 
 import { GroupNotFoundError } from '../api/errors.js'
-import { HOW_OLD, KEYS } from '../rpc/messages/read.js'
+import { HOW_OLD, KEYS, type Age, type KeysPage } from '../rpc/messages/read.js'
 import { nextRound } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
 import type { Located } from '../api/types/group.js'
-import type { Age, KeysPage } from '../rpc/messages/read.js'
 import type { Value } from '../rpc/wire/ask.js'
 import type { Entry } from '../store/types.js'
 import type { GroupState } from './group-state.js'

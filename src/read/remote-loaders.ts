@@ -9,14 +9,12 @@
 // that member may be the last to hear of the removal.
 
 import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure, messageOf } from '../api/errors.js'
-import { WAITS } from '../rpc/messages/read.js'
+import { WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { MAX_ASKED } from '../util/constants.js'
 import { outsideButTraced } from '../util/outside.js'
-import { NOTHING, separately } from './flights.js'
+import { NOTHING, separately, type Flight, type FlightResult } from './flights.js'
 import type { LoadContext } from '../api/types/group.js'
-import type { KeyOfGroup } from '../rpc/messages/read.js'
 import type { Abortable } from '../util/cancellation.js'
-import type { Flight, FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 import type { LoadTask } from './load-calls.js'
 import type { Loader } from './loader.js'

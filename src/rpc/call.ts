@@ -1,12 +1,11 @@
 // Any request but a GET: it has one answer, which settles a promise.
 
 import { PendingRequest, notOpen } from './pending-request.js'
-import { readFrame, writeFrame } from './messages/message.js'
+import { readFrame, writeFrame, type Message } from './messages/message.js'
 import { toError } from './wire/remote-failure.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
 import type { Failure } from './wire/frames.js'
-import type { Message } from './messages/message.js'
 import type { Outbox } from './outbox.js'
 import type { KeyOfGroup } from './messages/read.js'
 

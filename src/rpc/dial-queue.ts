@@ -2,9 +2,8 @@
 // CONNECT_TIMEOUT. When many members start at once and lack CPU time, all handshakes would share it, none would end in
 // time, and all would begin again, forever. So a process whose event loop is late makes few at a time.
 
-import { pause, systemClock } from '../util/clock.js'
+import { pause, systemClock, type Clock } from '../util/clock.js'
 import { Concurrency } from '../util/concurrency.js'
-import type { Clock } from '../util/clock.js'
 
 const MAX_DIALS = 4
 /** Milliseconds after which a process that has time begins the next dial: silent peers must not hold up others. */

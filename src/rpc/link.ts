@@ -1,16 +1,14 @@
 // The stream on which this node asks one peer: opened when it is first needed, and not tried again for a while after a
 // failure.
 
-import { TimeoutError } from '@libp2p/interface'
+import { TimeoutError, type Logger, type PeerId } from '@libp2p/interface'
 import { within } from '../util/clock.js'
 import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../util/constants.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
 import { LeakyCount } from '../util/leaky-count.js'
 import { isRefusal } from '../transport/error-texts.js'
-import { Requester } from './requester.js'
+import { Requester, type RequesterSettings } from './requester.js'
 import type { Route, StreamOpener } from './stream-opener.js'
-import type { Logger, PeerId } from '@libp2p/interface'
-import type { RequesterSettings } from './requester.js'
 
 /** What the links to all peers have in common. */
 export interface LinkSettings extends RequesterSettings {

@@ -1,10 +1,9 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
-import { afterPromises, rightAfter, systemClock, untilNextRound } from '../util/clock.js'
+import { afterPromises, rightAfter, systemClock, untilNextRound, type Clock } from '../util/clock.js'
 import { FrameWriter } from './wire/frame-writer.js'
 import { FastStream } from '../transport/fast-stream.js'
 import type { Stream } from '@libp2p/interface'
-import type { Clock } from '../util/clock.js'
 import type { ByteBudget } from './wire/byte-budget.js'
 import type { BytesOrList } from '../transport/fast-path.js'
 

@@ -7,18 +7,16 @@
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
-import { pause } from '../util/clock.js'
+import { pause, type Clock } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
-import { ProtocolHandler } from './protocol-handler.js'
-import type { Clock } from '../util/clock.js'
+import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { Peer } from './peer.js'
 import type { Connection, StreamHandler } from '@libp2p/interface'
-import type { ProtocolInit } from './protocol-handler.js'
 
 interface PathProbeInit extends ProtocolInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */

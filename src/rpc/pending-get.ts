@@ -1,18 +1,15 @@
 // A request for the values of some keys. Every get of another member's key passes here, so it uses no promise, and
 // nothing for each key but one number.
 
-import { RPC, begin, finish, traceOf } from '../observability/tracing.js'
-import { FrameType, readBare, readValue } from './wire/frames.js'
-import { PendingRequest, notOpen } from './pending-request.js'
+import { RPC, begin, finish, traceOf, type RpcTrace } from '../observability/tracing.js'
+import { FrameType, readBare, readValue, type Failure } from './wire/frames.js'
+import { PendingRequest, notOpen, type SilenceLimit } from './pending-request.js'
 import { ProtocolViolationError } from '../api/errors.js'
 import { toError } from './wire/remote-failure.js'
-import type { RpcTrace } from '../observability/tracing.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
-import type { Failure } from './wire/frames.js'
 import type { Outbox } from './outbox.js'
-import type { SilenceLimit } from './pending-request.js'
 
 /** Takes the results of a get. For each key either `answered` or `failed` is called. No method may throw. */
 export interface GetReceiver {

@@ -5,16 +5,14 @@
 //   asker ── "to …" ──► relay ── "from …" ──► member
 //   asker ◄──── "" ──── relay ◄───── "" ───── member      from now on the relay forwards all bytes
 
-import { rightAfter, within } from '../util/clock.js'
+import { rightAfter, within, type Clock } from '../util/clock.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../api/errors.js'
 import { parsePeerId, peerIdOf } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
 import { onEnd } from './streams.js'
-import { ProtocolHandler } from './protocol-handler.js'
-import type { Clock } from '../util/clock.js'
+import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'
 import type { Dialler } from './dialler.js'
 import type { PeerId, Stream, StreamHandler, StreamMessageEvent } from '@libp2p/interface'
-import type { ProtocolInit } from './protocol-handler.js'
 
 interface RelayInit extends ProtocolInit {
   /** The version in the protocol's name says which requests the two ends speak on such a stream. */

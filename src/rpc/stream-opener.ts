@@ -1,10 +1,9 @@
 // Opens a stream to a peer: on a direct connection, or through a third member that reaches both.
 
-import { within } from '../util/clock.js'
+import { within, type Clock } from '../util/clock.js'
 import { messageOf } from '../api/errors.js'
 import { Concurrency } from '../util/concurrency.js'
 import { isRefusal } from '../transport/error-texts.js'
-import type { Clock } from '../util/clock.js'
 import type { Reachability } from '../cluster/membership/reachability.js'
 import type { IndirectReport } from '../cluster/membership/context.js'
 import type { Dialler } from './dialler.js'

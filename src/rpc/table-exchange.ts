@@ -6,13 +6,12 @@ import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
 import { onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import { decodeRecord, encodeRecord } from './wire/record-codec.js'
-import { ProtocolHandler } from './protocol-handler.js'
+import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import type { ProtocolInit } from './protocol-handler.js'
 
 /** Limit for the bytes of a table that have arrived and are not read yet. */
 const MAX_WAITING_BYTES = 1024 * 1024

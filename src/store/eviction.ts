@@ -14,9 +14,8 @@
 // 2023), but with lists in the order of use, with counts that outlast their entries, and with a share that adapts to
 // the keys that return: see ghost-table.ts.
 
-import { COPY, DELIVERED, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from './entry-table.js'
+import { COPY, DELIVERED, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
-import type { EntryTable } from './entry-table.js'
 import type { NodeMemory } from './node-memory.js'
 
 /** What may be dropped to make room. Decoded values that were not read lately, and delivered values, always may. */

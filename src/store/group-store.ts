@@ -9,22 +9,18 @@ import { hash32 } from '../cluster/ring/hash-ring.js'
 import { MAX_PACKED_BYTES, MAX_FALLBACKS, FALLBACK_TTL, UNSET_TTL } from '../util/constants.js'
 import { ValueDecoder } from './value-decoder.js'
 import {
-  COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf
+  COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf,
+  type Role
 } from './entry-table.js'
-import { Eviction } from './eviction.js'
-import { FallbackLease } from './lease.js'
+import { Eviction, type Victims } from './eviction.js'
+import { FallbackLease, type Lease, type NewRing, type ReplicaLease } from './lease.js'
 import { NodeMemory } from './node-memory.js'
 import { RecordReader } from './records.js'
 import { RingChange } from './ring-change.js'
-import { Snapshot } from './snapshot.js'
-import { keysPage, survey } from './survey.js'
+import { Snapshot, type Selection } from './snapshot.js'
+import { keysPage, survey, type OwnedKeys, type Survey } from './survey.js'
 import type { GroupStats, StaleFor } from '../api/types/group.js'
 import type { Clock } from '../util/clock.js'
-import type { Role } from './entry-table.js'
-import type { Victims } from './eviction.js'
-import type { Lease, NewRing, ReplicaLease } from './lease.js'
-import type { Selection } from './snapshot.js'
-import type { OwnedKeys, Survey } from './survey.js'
 import type { AnswerSink, Content, Description, Entry, Hit, Invalidation, StoreSettings, Want } from './types.js'
 
 export interface GroupStoreInit<V> extends StoreSettings<V> {

@@ -5,8 +5,7 @@
 //
 // The key form is explained at keyFormOf. The tags are a JSON array in UTF-8, or nothing.
 
-import { NO_TAGS, readKey } from './entry-table.js'
-import type { EntryTable } from './entry-table.js'
+import { NO_TAGS, readKey, type EntryTable } from './entry-table.js'
 
 const KEY_FORM = 4
 const LENGTH = 8

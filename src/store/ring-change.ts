@@ -6,10 +6,9 @@
 // settled. A contact that has ended meanwhile counts as ended, and the time for new contacts runs from the change.
 
 import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from './entry-table.js'
-import { MovingLease, NOBODY } from './lease.js'
+import { MovingLease, NOBODY, type Change, type Fate, type Lease, type NewRing } from './lease.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { Eviction } from './eviction.js'
-import type { Change, Fate, Lease, NewRing } from './lease.js'
 
 /** Slots that the sweep visits in one go: about a millisecond. */
 const SLICE = 16_384

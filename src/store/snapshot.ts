@@ -1,9 +1,8 @@
 // A cursor over some entries of a group, which packs them into batches for another member or the folder. It holds only
 // their ids: a value is read when its batch is packed, and skipped if it was removed or replaced before.
 
-import { DELIVERED, NEW, NONE, PROVEN, REPLICA } from './entry-table.js'
+import { DELIVERED, NEW, NONE, PROVEN, REPLICA, type EntryTable, type Role } from './entry-table.js'
 import { recordBytes, writeRecords } from './records.js'
-import type { EntryTable, Role } from './entry-table.js'
 
 /** Limit on the records of a batch, so that a receiver's list of refusals stays short. */
 const MAX_RECORDS = 2_048

@@ -1,8 +1,7 @@
 // Lists and samples the values that a member owns, for `group.keys()` and the live page.
 
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import { FIRST_SLOT, NEW, PROVEN } from './entry-table.js'
-import type { EntryTable } from './entry-table.js'
+import { FIRST_SLOT, NEW, PROVEN, type EntryTable } from './entry-table.js'
 
 /** Slots that one page of keys scans at most. */
 const MAX_SCANNED = 65_536

@@ -2,13 +2,10 @@
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { onlyReads } from './codec/built-in.js'
-import { DecodedValue } from './decoded-value.js'
-import { PROVEN } from './entry-table.js'
-import { HOT_SHARE } from './eviction.js'
+import { DecodedValue, type Clone } from './decoded-value.js'
+import { PROVEN, type EntryTable } from './entry-table.js'
+import { HOT_SHARE, type Eviction } from './eviction.js'
 import type { Codec } from '../api/types/group.js'
-import type { Clone } from './decoded-value.js'
-import type { EntryTable } from './entry-table.js'
-import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'
 
 /**

@@ -7,12 +7,11 @@
 import { pause, within } from '../util/clock.js'
 import { HAND_OVER_DELAY, MAX_BATCH_KEYS } from '../util/constants.js'
 import { WARM_UP } from '../rpc/messages/transfer.js'
-import { BACKOFF } from './sender.js'
+import { BACKOFF, type Sender } from './sender.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
-import type { Sender } from './sender.js'
 
 export interface HandOverLimits {
   /** Milliseconds. */

@@ -2,9 +2,8 @@
 // process that has just started. Then the member announces that it owns nothing any more, and hands over what is left
 // while it goes on answering. Then it says goodbye.
 
-import { within } from '../util/clock.js'
+import { within, type Clock } from '../util/clock.js'
 import { LEAVE_TIMEOUT } from '../util/constants.js'
-import type { Clock } from '../util/clock.js'
 import type { Membership } from '../cluster/membership/membership.js'
 import type { RingCore } from '../cluster/ring-core.js'
 import type { HandOverLimits } from './hand-over.js'

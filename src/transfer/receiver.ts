@@ -5,14 +5,11 @@
 import { pause } from '../util/clock.js'
 import { TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { GroupNotFoundError } from '../api/errors.js'
-import { PULL } from '../rpc/messages/transfer.js'
-import { untilFenceOpen } from './context.js'
-import { RemovalCheck } from './removal-check.js'
-import type { Offer, Pulled, Receipt } from '../rpc/messages/transfer.js'
+import { PULL, type Offer, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
+import { untilFenceOpen, type TransferContext } from './context.js'
+import { RemovalCheck, type Request } from './removal-check.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Lease } from '../store/lease.js'
-import type { TransferContext } from './context.js'
-import type { Request } from './removal-check.js'
 import type { ReplicaLeases } from './replica-leases.js'
 
 const DEFERRED: Receipt = { outcome: 'deferred', refused: [], epoch: 0 }

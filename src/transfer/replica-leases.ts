@@ -22,7 +22,7 @@
 //     asks all others, as in (c), and needs at least one answer. Otherwise: 1. there are only these two members; 2. the
 //     owner waits out the lease and completes a removal; 3. nobody reports it, because there is nobody.
 
-import { ReplicaLease } from '../store/lease.js'
+import { ReplicaLease, type Lease } from '../store/lease.js'
 import { within } from '../util/clock.js'
 import {
   BUSY_FOR,
@@ -33,9 +33,7 @@ import {
   REPLICA_HEARTBEAT
 } from '../util/constants.js'
 import { ConnectionLostError } from '../api/errors.js'
-import { randomId } from './context.js'
-import type { Lease } from '../store/lease.js'
-import type { TransferContext } from './context.js'
+import { randomId, type TransferContext } from './context.js'
 
 /**
  * How long the answers to {@link ReplicaLeases.confirm} are reused. A member that removes something later notifies this

@@ -2,18 +2,15 @@
 // holder. It selects the values that are new, those whose holder has changed with the ring, and all values of a holder
 // that has lost its replicas.
 
-import { every, pause, untilNextRound, within } from '../util/clock.js'
+import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
 import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
 import { placement } from '../cluster/ring/placement.js'
-import { hash32 } from '../cluster/ring/hash-ring.js'
-import { BACKOFF } from './sender.js'
-import type { HashRing } from '../cluster/ring/hash-ring.js'
+import { hash32, type HashRing } from '../cluster/ring/hash-ring.js'
+import { BACKOFF, type Sender } from './sender.js'
 import type { Snapshot } from '../store/snapshot.js'
-import type { Timer } from '../util/clock.js'
 import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
-import type { Sender } from './sender.js'
 
 /** Values whose holders are looked up without a break. */
 const SLICE = 4_096

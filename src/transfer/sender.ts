@@ -4,11 +4,9 @@
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { pause } from '../util/clock.js'
 import { GroupNotFoundError } from '../api/errors.js'
-import { OFFER } from '../rpc/messages/transfer.js'
-import { randomId, untilFenceOpen } from './context.js'
+import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
+import { randomId, untilFenceOpen, type TransferContext } from './context.js'
 import type { PackedBatch, Snapshot } from '../store/snapshot.js'
-import type { Offer, Pull, Pulled, Receipt } from '../rpc/messages/transfer.js'
-import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
 
 /** Bytes of the batches that are on their way at once, and the least for each of them. */

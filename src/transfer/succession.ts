@@ -8,14 +8,12 @@
 // Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
 // member dies, the newcomer takes a position of its own.
 
-import { within } from '../util/clock.js'
+import { within, type Clock, type Timer } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
-import { ESTABLISHED, NOMINATE, SUCCEED } from '../rpc/messages/transfer.js'
-import type { Clock, Timer } from '../util/clock.js'
+import { ESTABLISHED, NOMINATE, SUCCEED, type ClusterAge } from '../rpc/messages/transfer.js'
 import type { MemberRecord } from '../cluster/membership/member-record.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { Network } from '../rpc/network.js'
-import type { ClusterAge } from '../rpc/messages/transfer.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { View } from '../cluster/view.js'
 import type { Logger } from '@libp2p/interface'

@@ -2,11 +2,10 @@
 // when the ring changes.
 
 import { TAKE_OVER_WINDOW } from '../util/constants.js'
-import { hash32 } from '../cluster/ring/hash-ring.js'
+import { hash32, type HashRing } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
 import { RingHistory } from './ring-history.js'
 import { ValueSources } from './value-sources.js'
-import type { HashRing } from '../cluster/ring/hash-ring.js'
 import type { View } from '../cluster/view.js'
 import type { GroupParts } from '../read/peers.js'
 import type { Pulled } from '../rpc/messages/transfer.js'

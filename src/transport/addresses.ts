@@ -1,14 +1,13 @@
 // Addresses and peer ids as users and peers write them.
 
-import { InvalidParametersError } from '@libp2p/interface'
+import { InvalidParametersError, type PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, multiaddr } from '@multiformats/multiaddr'
-import { networkInterfaces } from 'node:os'
+import {
+  CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, multiaddr, type Multiaddr
+} from '@multiformats/multiaddr'
+import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
 import { messageOf, show } from '../api/errors.js'
 import { putLast } from '../util/limits.js'
-import type { NetworkInterfaceInfo } from 'node:os'
-import type { PeerId } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])
 

@@ -1,19 +1,17 @@
 // Decides who may connect to a cluster's libp2p node: holders of its secret, and the peers of an allow list.
 
-import { noise } from '@libp2p/noise'
+import { noise, type NoiseComponents } from '@libp2p/noise'
 import { systemClock } from '../util/clock.js'
 import { DEFAULT_CLUSTER } from '../util/constants.js'
 import { LeanEncrypter, noiseCrypto } from './lean-encrypter.js'
 import { isPeerId, parsePeerId } from './addresses.js'
 import { nameOption, optionsObject, refuse } from '../api/validation.js'
 import { Gate } from './gate.js'
-import { secretsOption, stretch } from './secret.js'
+import { secretsOption, stretch, type SecretKey } from './secret.js'
 import type { Secret } from '../api/types/groupcache.js'
 import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
 } from '@libp2p/interface'
-import type { NoiseComponents } from '@libp2p/noise'
-import type { SecretKey } from './secret.js'
 
 export interface ClusterSecurityInit {
   /** As given to `groupcache`. @default 'default' */

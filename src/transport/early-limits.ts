@@ -5,14 +5,13 @@
 // libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a
 // connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
-import { isUint8ArrayList } from 'uint8arraylist'
+import { isUint8ArrayList, type Uint8ArrayList } from 'uint8arraylist'
 import { MAX_NEGOTIATION_BYTES } from '../util/constants.js'
 import { ProtocolViolationError } from '../api/errors.js'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { consumeAtOnce } from './lists.js'
 import { IDENTIFY, Negotiation } from './negotiation.js'
 import type { MessageStream, Upgrader } from '@libp2p/interface'
-import type { Uint8ArrayList } from 'uint8arraylist'
 import type { BytesOrList } from './fast-path.js'
 
 /** What is relied on of `@libp2p/utils` 7, besides the public interface. */

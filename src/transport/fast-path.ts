@@ -10,11 +10,10 @@
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MIN_RELEASED_BYTES, release } from '../store/release.js'
 import { NoiseMessages } from './noise-messages.js'
-import { hasMembers, warnUnpatched } from './internals.js'
+import { hasMembers, warnUnpatched, type Members } from './internals.js'
 import { shareReadBuffer } from './shared-read-buffer.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
-import type { Members } from './internals.js'
 
 export type BytesOrList = Uint8Array | Uint8ArrayList
 

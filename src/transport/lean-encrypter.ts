@@ -4,12 +4,14 @@
 // Noise sends each message as two buffers, its length and itself, and TCP writes each by itself: two system calls here
 // and, as the other end wakes up for two bytes, two reads there. Joined, they are one.
 
-import { serviceCapabilities, StreamStateError } from '@libp2p/interface'
+import {
+  serviceCapabilities, StreamStateError, type ConnectionEncrypter, type MessageStream, type SecureConnectionOptions,
+  type SecuredConnection
+} from '@libp2p/interface'
 import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
 import { createHmac, getCiphers } from 'node:crypto'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { NoiseMessages } from './noise-messages.js'
-import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, SecuredConnection } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { ICryptoInterface } from '@libp2p/noise'
 

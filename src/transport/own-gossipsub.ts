@@ -1,9 +1,8 @@
 // The gossipsub of a node that uses it only for membership. It has one topic, so the limits can be tight around what
 // honest peers send.
 
-import { gossipsub } from '@libp2p/gossipsub'
+import { gossipsub, type GossipSub, type GossipSubComponents } from '@libp2p/gossipsub'
 import { gossipsubSettings } from './gossipsub.js'
-import type { GossipSub, GossipSubComponents } from '@libp2p/gossipsub'
 
 /**
  * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the

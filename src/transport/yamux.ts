@@ -8,15 +8,12 @@
 
 import { MAX_CONNECTION_BYTES } from '../util/constants.js'
 import { ProtocolViolationError } from '../api/errors.js'
-import { limitNegotiation } from './early-limits.js'
-import { hasMembers, warnUnpatched } from './internals.js'
-import { FastPath } from './fast-path.js'
+import { limitNegotiation, type NegotiationLimits } from './early-limits.js'
+import { hasMembers, warnUnpatched, type Members } from './internals.js'
+import { FastPath, type StreamLayer } from './fast-path.js'
 import { fastPaths } from './fast-stream.js'
-import type { NegotiationLimits } from './early-limits.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import type { Members } from './internals.js'
-import type { StreamLayer } from './fast-path.js'
 
 /** What is relied on of `libp2p` 3, `@libp2p/yamux` 8 and `@libp2p/utils` 7, besides the public interface. */
 interface KnownConnection {

@@ -6,13 +6,12 @@ import {
 } from '../../api/validation.js'
 import { onAbortOf } from '../../util/abort-signal.js'
 import { FailureFilter } from '../../util/failure-filter.js'
-import { NameRecords } from './name-records.js'
+import { NameRecords, type NameResolver } from './name-records.js'
 import { polling } from './polling.js'
 import { searchNames } from './search-domains.js'
 import type { Duration } from '../../api/types/group.js'
 import type { Discovery } from '../../api/types/groupcache.js'
 import type { Clock } from '../../util/clock.js'
-import type { NameResolver } from './name-records.js'
 
 export interface DnsInit {
   /**

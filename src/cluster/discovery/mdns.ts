@@ -2,11 +2,10 @@
 // host() finds processes of this machine, and sends nothing beyond the loopback interface.
 
 import { durationOption, optionsObject } from '../../api/validation.js'
-import { systemClock } from '../../util/clock.js'
+import { systemClock, type Clock } from '../../util/clock.js'
 import { MulticastSource } from './multicast-source.js'
 import type { Duration } from '../../api/types/group.js'
 import type { Discovery } from '../../api/types/groupcache.js'
-import type { Clock } from '../../util/clock.js'
 
 export interface MdnsInit {
   /** Time between two queries. @default 10_000 */

@@ -2,21 +2,19 @@
 // discovery does the search over IPv4. This file adds the same on each interface with IPv6: a network, or some of its
 // hosts, may lack either.
 
-import { multiaddr } from '@multiformats/multiaddr'
+import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { createHash } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../../transport/ip-ranges.js'
-import { limitMulticast, socketsMadeBy } from '../../transport/multicast-packets.js'
+import { limitMulticast, socketsMadeBy, type Packet } from '../../transport/multicast-packets.js'
 import { MAX_ADDRESSES } from '../../util/constants.js'
 import { Timers } from '../../util/timers.js'
 import { FoundPeers } from './found-peers.js'
 import type { DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
-import type { Packet } from '../../transport/multicast-packets.js'
 import type { Clock } from '../../util/clock.js'
 import type { libp2pMdns } from './multicast-dns.js'
 import type { Startable } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
 import type createMdns from 'multicast-dns'
 
 /** The port and the IPv6 group of multicast DNS, RFC 6762 §3. */

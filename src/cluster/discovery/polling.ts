@@ -2,12 +2,11 @@
 
 import { firstOf, untilAborted } from '../../util/abort-signal.js'
 import { backoff } from '../../util/backoff.js'
-import { systemClock, within } from '../../util/clock.js'
+import { systemClock, within, type Clock, type Timer } from '../../util/clock.js'
 import { LIST_TIMEOUT } from '../../util/constants.js'
 import { FailureFilter } from '../../util/failure-filter.js'
 import { readList } from './read-list.js'
 import type { DiscoveryContext, DiscoverySource } from '../../api/types/groupcache.js'
-import type { Clock, Timer } from '../../util/clock.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 interface PollingInit {

@@ -2,9 +2,8 @@
 // need not wait for members that are not there.
 
 import { HandshakeRefusedError } from '../../api/errors.js'
-import { nextRound } from '../../util/clock.js'
+import { nextRound, type Clock, type Timer } from '../../util/clock.js'
 import { warnOnce } from '../../util/warnings.js'
-import type { Clock, Timer } from '../../util/clock.js'
 
 /** Milliseconds within which members on this machine or network answer a discovery query. */
 const ANSWER_TIME = 1_200

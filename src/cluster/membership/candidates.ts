@@ -2,9 +2,8 @@
 // name a member that has died since, and on the ring it would own keys that nobody answers for. So such a candidate is
 // dialled first, and becomes a member here when it has sent its own record.
 
-import { supersedes } from './member-record.js'
+import { supersedes, type MemberRecord } from './member-record.js'
 import type { MembershipContext } from './context.js'
-import type { MemberRecord } from './member-record.js'
 
 /** Milliseconds that a connected candidate has to send its record. After that this node asks for its table. */
 const RECORD_TIMEOUT = 500

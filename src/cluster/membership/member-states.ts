@@ -1,12 +1,11 @@
 // The state machine of each other member: alive, suspect, dead or left. What changes it is the member's own record,
 // reports of others, any of which may be mistaken, and this node's probes.
 
-import { areClientOnly, describedBy, isPresent, supersedes } from './member-record.js'
+import { areClientOnly, describedBy, isPresent, supersedes, type MemberRecord } from './member-record.js'
 import { Suspicions } from './suspicions.js'
 import type { Candidates } from './candidates.js'
 import type { MembershipContext } from './context.js'
 import type { Detector } from './detector.js'
-import type { MemberRecord } from './member-record.js'
 import type { MemberTable } from './member-table.js'
 
 export interface MemberChange {

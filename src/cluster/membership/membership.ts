@@ -8,13 +8,11 @@ import { Candidates } from './candidates.js'
 import { Connector } from './connector.js'
 import { Detector } from './detector.js'
 import { JoinGossip } from './join-gossip.js'
-import { MAX_INCARNATION, isSameState } from './member-record.js'
-import { MemberStates } from './member-states.js'
+import { MAX_INCARNATION, isSameState, type MemberRecord } from './member-record.js'
+import { MemberStates, type MemberChange } from './member-states.js'
 import { MemberTable } from './member-table.js'
 import { redialDead } from './redial-dead.js'
 import type { MembershipContext } from './context.js'
-import type { MemberRecord } from './member-record.js'
-import type { MemberChange } from './member-states.js'
 
 /** Milliseconds for which a node collects its new groups before it announces them: at first, and at most. */
 const GROUPS_DELAY = 50

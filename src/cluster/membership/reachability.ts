@@ -2,11 +2,10 @@
 // members apart, and a refused connection looks the same as a dead process: only the other members can tell one from
 // the other, and relay around the obstacle.
 
-import { within } from '../../util/clock.js'
+import { within, type Clock } from '../../util/clock.js'
 import { LeakyCount } from '../../util/leaky-count.js'
 import { putLast } from '../../util/limits.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
-import type { Clock } from '../../util/clock.js'
 import type { IndirectReport, MembershipTransport } from './context.js'
 
 /** How many members are asked first whether they reach another one. The rest are asked only if none of these does. */

@@ -1,9 +1,8 @@
 // The options of `serve` and `store` from all their sources: flags, else the environment, else a JSON file.
 
-import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../util/units.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
 import { CliError } from './cli-error.js'
 import { readBytes, unicodeText } from './files.js'
-import type { Units } from '../../util/units.js'
 import type { Parsed, Shell } from './command.js'
 
 /** Some countries write one as 1.000, and others a thousand. */

@@ -1,12 +1,11 @@
 // Turns the flags, the environment and the config file of `serve` into options for a member and its HTTP server.
 
 import { defined, portOption } from '../../api/validation.js'
-import { bootstrap, dns, host, mdns } from '../../index.js'
+import { bootstrap, dns, host, mdns, type Discovery, type GroupcacheOptions } from '../../index.js'
 import { CliError } from './cli-error.js'
 import { Config, fromEnvironment, fromFile } from './config.js'
 import { secretsIn } from './secrets.js'
 import { SERVE_FLAGS, STORE_FLAGS } from './serve-flags.js'
-import type { Discovery, GroupcacheOptions } from '../../index.js'
 import type { SideDoorGroup, SideDoorOptions } from '../http-server/options.js'
 import type { Parsed, Shell } from './command.js'
 

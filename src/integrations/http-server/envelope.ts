@@ -6,8 +6,7 @@
 //
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
 
-import { isEndToEnd, isFieldValue } from './headers.js'
-import type { Fields } from './headers.js'
+import { isEndToEnd, isFieldValue, type Fields } from './headers.js'
 
 export interface Times {
   /**

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { LoadError } from '../../api/errors.js'
-import { EnvelopeError, bufferOf } from './envelope.js'
+import { EnvelopeError, bufferOf, type Envelope } from './envelope.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
 import { readWhole } from './origin/body.js'
@@ -11,7 +11,6 @@ import { ageOf } from './response.js'
 import { getResponse } from './served-group.js'
 import { proxyRequestOf } from './values.js'
 import type { GroupRequest } from './context.js'
-import type { Envelope } from './envelope.js'
 
 /** Bytes that the values of one response may have together. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024

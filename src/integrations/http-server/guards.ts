@@ -5,11 +5,10 @@ import { hash, timingSafeEqual } from 'node:crypto'
 import { isIP } from 'node:net'
 import { ASSET_PATHS } from './assets.js'
 import { HttpError } from './http-error.js'
-import { isOwnHost } from './options.js'
+import { isOwnHost, type ServerSettings } from './options.js'
 import { RateLimit } from './rate-limit.js'
 import type { MiddlewareHandler } from 'hono'
 import type { RequestContext, ServerEnv } from './context.js'
-import type { ServerSettings } from './options.js'
 
 /** How many wrong tokens one address may send per second. */
 const WRONG_TOKENS = 10

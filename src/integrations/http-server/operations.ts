@@ -7,11 +7,10 @@ import { bufferOf } from './envelope.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
-import { applicationGroup } from './served-group.js'
+import { applicationGroup, type ServedGroup } from './served-group.js'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
 import type { Located, Member } from '../../api/types/group.js'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.js'
-import type { ServedGroup } from './served-group.js'
 
 /** Keys that one request may name. */
 const MAX_KEYS = 4_096

@@ -3,12 +3,10 @@
 
 import { MAX_VALUE_BYTES } from '../../util/constants.js'
 import { bytes } from '../internals.js'
-import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes } from './envelope.js'
-import { OriginGroup, observedGet } from './origin/origin-group.js'
+import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.js'
+import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.js'
 import type { Group } from '../../api/types/group.js'
-import type { Envelope } from './envelope.js'
 import type { ServedGroupSettings, ServerSettings } from './options.js'
-import type { ProxyResponse } from './origin/origin-group.js'
 import type { AskOrigin, OriginRequest } from './origin/request.js'
 
 export interface ServedGroup {

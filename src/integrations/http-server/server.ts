@@ -2,16 +2,13 @@
 
 import { serve } from '@hono/node-server'
 import { once } from 'node:events'
-import { Server as NetServer } from 'node:net'
+import { Server as NetServer, type AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { internalsOf } from '../internals.js'
-import { createApp } from './app.js'
-import { serverSettings } from './options.js'
+import { createApp, type HttpApp } from './app.js'
+import { serverSettings, type SideDoorOptions } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import type { Group } from '../../api/types/group.js'
-import type { HttpApp } from './app.js'
-import type { SideDoorOptions } from './options.js'
 
 export interface SideDoor {
   /** For example `http://127.0.0.1:4580`. */

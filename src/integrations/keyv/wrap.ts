@@ -2,10 +2,9 @@
 // takes, and waiting callers notice a failure.
 
 import { messageOf } from '../../api/errors.js'
-import { MAX_WAIT, isStore } from './keyv-groupcache.js'
+import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
 import { refuse } from '../../api/validation.js'
 import { warn } from '../../util/warnings.js'
-import type { WrapClaim, KeyvGroupcache } from './keyv-groupcache.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
 export interface Wrapped {

@@ -7,11 +7,10 @@
 
 import { LRUCache } from 'lru-cache'
 import { messageOf } from '../../api/errors.js'
-import { systemClock, within } from '../../util/clock.js'
+import { systemClock, within, type Timer } from '../../util/clock.js'
 import { warn } from '../../util/warnings.js'
 import type { Claim, Group, Size } from '../../api/types/group.js'
 import type { Groupcache } from '../../api/types/groupcache.js'
-import type { Timer } from '../../util/clock.js'
 import type { Revalidations } from './revalidations.js'
 
 /** Milliseconds for which the cluster remembers that an entry was made. */

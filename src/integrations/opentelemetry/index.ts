@@ -12,11 +12,14 @@
  * @packageDocumentation
  */
 
-import { ROOT_CONTEXT, SpanKind, propagation, trace, SpanStatusCode, context } from '@opentelemetry/api'
+import {
+  ROOT_CONTEXT, SpanKind, propagation, trace, SpanStatusCode, context, type Attributes, type Span,
+  type TracerProvider
+} from '@opentelemetry/api'
 import { defined } from '../../api/validation.js'
-import { GET, GET_MANY, LOAD, REMOVE, RPC, SERVE, WITHIN } from '../../observability/tracing.js'
-import type { Attributes, Span, TracerProvider } from '@opentelemetry/api'
-import type { RpcTrace, TraceChannels, Within } from '../../observability/tracing.js'
+import {
+  GET, GET_MANY, LOAD, REMOVE, RPC, SERVE, WITHIN, type RpcTrace, type TraceChannels, type Within
+} from '../../observability/tracing.js'
 
 export interface TraceInit {
   /** @default the global tracer provider */

@@ -2,9 +2,8 @@
 
 import { untilAborted } from '../../util/abort-signal.js'
 import { nextRound } from '../../util/clock.js'
-import { MemorySocket } from './memory-socket.js'
+import { MemorySocket, type MemoryHost } from './memory-socket.js'
 import type { Logger } from '@libp2p/interface'
-import type { MemoryHost } from './memory-socket.js'
 import type { PartitionKind } from './options.js'
 
 export class MemoryNetwork {

@@ -2,11 +2,10 @@
 // end that does not read holds up the other. A silent partition loses nothing: bytes wait until it is healed, or until
 // one end has given up.
 
-import { AbstractMultiaddrConnection } from '@libp2p/utils'
+import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { nextRound } from '../../util/clock.js'
 import type { Logger, MessageStreamDirection } from '@libp2p/interface'
-import type { SendResult } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 /** The address of one member in the network. */

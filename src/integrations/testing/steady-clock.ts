@@ -2,8 +2,7 @@
 // what another does. But each would think that it had been away, ask the others what it missed, and restart its loads.
 // So by this clock hardly any time passes during a stall.
 
-import { systemClock } from '../../util/clock.js'
-import type { Clock, Timer } from '../../util/clock.js'
+import { systemClock, type Clock, type Timer } from '../../util/clock.js'
 
 /** Milliseconds between two readings of the real clock. */
 const INTERVAL = 20

@@ -8,13 +8,15 @@ import { systemClock } from '../../util/clock.js'
 import { outside } from '../../util/outside.js'
 import { DURATION_UNITS } from '../../util/units.js'
 import { MemoryNetwork } from './memory-network.js'
-import { MEMBER_OPTIONS, clusterOptions, memberOptions } from './options.js'
+import {
+  MEMBER_OPTIONS, clusterOptions, memberOptions, type AddOptions, type PartitionKind, type SettledOptions,
+  type TestClusterOptions, type TestMemberOptions
+} from './options.js'
 import { steadyTime } from './steady-clock.js'
 import { TestNode } from './test-node.js'
 import { networkDiscovery, networkTransport } from './transport.js'
 import type { Duration, Group, GroupOptions } from '../../api/types/group.js'
 import type { StandaloneGroupcache } from '../../api/types/groupcache.js'
-import type { AddOptions, PartitionKind, SettledOptions, TestClusterOptions, TestMemberOptions } from './options.js'
 
 /** Each node connects to each other node, so the connections grow with the square of this number. */
 const MAX_NODES = 32

@@ -1,12 +1,14 @@
 // Connects a libp2p node to the in-memory network: a transport, and a discovery source that finds the other hosts.
 
-import { serviceCapabilities, transportSymbol } from '@libp2p/interface'
+import {
+  serviceCapabilities, transportSymbol, type ComponentLogger, type Listener, type ListenerEvents, type Transport,
+  type Upgrader
+} from '@libp2p/interface'
 import { CODE_MEMORY, multiaddr } from '@multiformats/multiaddr'
 import { TypedEventEmitter } from 'main-event'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rightAfter } from '../../util/clock.js'
-import type { ComponentLogger, Listener, ListenerEvents, Transport, Upgrader } from '@libp2p/interface'
 import type { Discovery } from '../../api/types/groupcache.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { MemoryHost } from './memory-socket.js'

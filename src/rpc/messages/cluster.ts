@@ -1,11 +1,11 @@
 // The requests about members: their health and their figures.
 
 import { ProtocolViolationError } from '../../api/errors.js'
-import { readFigures, readQuestion, writeFigures, writeQuestion } from '../wire/figures.js'
+import {
+  readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion, type LegacyFigures
+} from '../wire/figures.js'
 import { shortText, struct } from './layout.js'
-import { DONE, answer, done } from './message.js'
-import type { Figures, FiguresQuestion, LegacyFigures } from '../wire/figures.js'
-import type { Message } from './message.js'
+import { DONE, answer, done, type Message } from './message.js'
 
 export const PING: Message<void, void> = {
   name: 'ping',

@@ -7,10 +7,8 @@ import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
-import { namesOf } from '../wire/removal.js'
-import { DIGEST, DONE, readTicket } from './message.js'
-import type { Announced, Hop, Removal, NewValue, Ticket } from '../wire/removal.js'
-import type { FrameBody, Message } from './message.js'
+import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../wire/removal.js'
+import { DIGEST, DONE, readTicket, type FrameBody, type Message } from './message.js'
 
 /** Asks a member to carry out a removal. It answers when all others have acknowledged. */
 export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {

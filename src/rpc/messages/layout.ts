@@ -1,7 +1,6 @@
 // Declares the fields of a message once, for both writing and reading.
 
-import { readTicket } from './message.js'
-import type { FrameBody } from './message.js'
+import { readTicket, type FrameBody } from './message.js'
 
 /** How a value is written and read. */
 export type Layout<T> = Pick<FrameBody<T>, 'write' | 'read'>

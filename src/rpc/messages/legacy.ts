@@ -1,8 +1,7 @@
 // The requests that only version 0.1 sends. An unknown kind would end the stream, so each gets a fixed, empty answer.
 
-import { answer } from './message.js'
+import { answer, type Message } from './message.js'
 import type { FieldReader } from '../wire/field-reader.js'
-import type { Message } from './message.js'
 
 function legacy (name: string, type: number, reply: readonly number[]): Message<void, void> {
   const read = (fields: FieldReader): void => { fields.rest() }

@@ -4,9 +4,8 @@ import { MAX_SMALL_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { list, shortText, struct, text, u16, u32, whole } from './layout.js'
-import { WHETHER, answer, readTicket } from './message.js'
+import { WHETHER, answer, readTicket, type Message } from './message.js'
 import type { NewValue } from '../wire/removal.js'
-import type { Message } from './message.js'
 
 /**
  * Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a

@@ -3,10 +3,9 @@
 import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { readKeys, writeKeys } from '../wire/frames.js'
 import { f64, list, oneOf, shortText, struct, u32, whole } from './layout.js'
-import { DONE, WHETHER, answer, done } from './message.js'
+import { DONE, WHETHER, answer, done, type Message } from './message.js'
 import type { Lease } from '../../store/lease.js'
 import type { Ticket } from '../wire/removal.js'
-import type { Message } from './message.js'
 
 // A batch of values moves in two nested requests; transfer/receiver.ts says why:
 //

@@ -3,9 +3,8 @@
 import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
 import { ByteBudget } from './byte-budget.js'
-import { FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_UNCUT_BYTES, Status, idOf } from './frames.js'
+import { FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_UNCUT_BYTES, Status, idOf, type Failure } from './frames.js'
 import { OVER_BUDGET, PartAssembler } from './part-assembler.js'
-import type { Failure } from './frames.js'
 
 const NOTHING = Buffer.alloc(0)
 

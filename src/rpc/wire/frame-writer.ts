@@ -6,7 +6,7 @@ import {
 } from '../../util/constants.js'
 import {
   ASKS, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, VALUE_HEAD_BYTES,
-  ttlCode, writeKeys, writeTags
+  ttlCode, writeKeys, writeTags, type Failure
 } from './frames.js'
 import { ByteBudget } from './byte-budget.js'
 import { FieldWriter } from './field-writer.js'
@@ -14,7 +14,6 @@ import { LongFrames } from './long-frames.js'
 import { cutText } from './remote-failure.js'
 import type { Carrier } from '../../observability/tracing.js'
 import type { Ask, Value } from './ask.js'
-import type { Failure } from './frames.js'
 
 const BUFFER_BYTES = 64 * 1024
 /** Reused for the fields of each frame. */

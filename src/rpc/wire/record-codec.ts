@@ -1,9 +1,8 @@
 // Member records as they travel: JSON of a limited size.
 
 import { MAX_RECORD_BYTES } from '../../util/constants.js'
-import { parseRecord } from '../../cluster/membership/member-record.js'
+import { parseRecord, type MemberRecord } from '../../cluster/membership/member-record.js'
 import { isPeerIdText } from '../../transport/addresses.js'
-import type { MemberRecord } from '../../cluster/membership/member-record.js'
 
 /** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */
 export function encodeRecord (record: MemberRecord): Uint8Array {

@@ -1,23 +1,14 @@
 // Errors across the wire: a status and a short text out, a typed error in. Never a stack.
 
-import { AbortError } from '@libp2p/interface'
+import { AbortError, type PeerId } from '@libp2p/interface'
 import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
 import {
-  CodecError,
-  ConnectionLostError,
-  GroupNotFoundError,
-  InvalidationIncompleteError,
-  LoadError,
-  OverloadedError,
-  ValueTooLargeError,
-  messageOf
+  CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError,
+  ValueTooLargeError, messageOf, type HttpFields
 } from '../../api/errors.js'
 import { parsePeerId } from '../../transport/addresses.js'
 import { messagePack } from '../../store/codec/message-pack.js'
-import { MAX_DETAILS_BYTES, Status } from './frames.js'
-import type { HttpFields } from '../../api/errors.js'
-import type { Failure } from './frames.js'
-import type { PeerId } from '@libp2p/interface'
+import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.js'
 
 /** Converts a local error into the failure that the requester is sent. */
 export function toFailure (err: unknown): Failure {

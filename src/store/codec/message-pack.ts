@@ -3,10 +3,9 @@
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn, onlyReading } from './built-in.js'
-import { MAX_DEPTH, VIEWS, fromPlain, isPlainText, toPlain } from './kinds.js'
+import { MAX_DEPTH, VIEWS, fromPlain, isPlainText, toPlain, type Report } from './kinds.js'
 import { isPlainList } from './plain-list.js'
 import type { Codec } from '../../api/types/group.js'
-import type { Report } from './kinds.js'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024

@@ -2,9 +2,8 @@
 // heard of, and the keys that it owns.
 
 import { RecordReader } from '../../store/records.js'
-import { SavedValues } from './saved-values.js'
+import { SavedValues, type SavedValuesInit } from './saved-values.js'
 import type { RingCore } from '../../cluster/ring-core.js'
-import type { SavedValuesInit } from './saved-values.js'
 import type { CacheGroup } from '../../read/cache-group.js'
 
 /** Bytes of the values that are copied out of a group's memory at a time. */

@@ -3,9 +3,8 @@
 
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { putLast } from '../../util/limits.js'
-import { nameOfRun } from './runs.js'
+import { nameOfRun, type Run } from './runs.js'
 import type { Clock } from '../../util/clock.js'
-import type { Run } from './runs.js'
 import type { Storage } from './sealed-file.js'
 
 export interface PeersSeenInit {

@@ -8,8 +8,7 @@
 //      values are stale.
 
 import { MISSED_MARGIN } from '../../util/constants.js'
-import { EVERY_GROUP, concerns } from '../../rpc/wire/removal.js'
-import type { Announced, Ticket } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, concerns, type Announced, type Ticket } from '../../rpc/wire/removal.js'
 
 /** One run of a process. Starts and ends are numbered in their order, because clocks may be set. */
 export interface Run {

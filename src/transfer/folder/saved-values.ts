@@ -3,21 +3,20 @@
 // decides whether a removal may have happened since that nobody remembers.
 
 import { createHash } from 'node:crypto'
-import { pause, untilNextRound, within } from '../../util/clock.js'
+import { pause, untilNextRound, within, type Clock } from '../../util/clock.js'
 import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
 import { messageOf } from '../../api/errors.js'
 import { putLast } from '../../util/limits.js'
-import { PeersSeen } from './peers-seen.js'
+import { PeersSeen, type PeersSeenInit } from './peers-seen.js'
 import { isFull } from './disk.js'
-import { elapsedSince, isSameBoot, isTimeLost, Judge, nameOfRun, Removed, unmetSince } from './runs.js'
-import { readSealed, SealedWriter } from './sealed-file.js'
+import {
+  elapsedSince, isSameBoot, isTimeLost, Judge, nameOfRun, Removed, unmetSince, type EndedRun, type Run, type Moment,
+  type ShutdownRecord
+} from './runs.js'
+import { readSealed, SealedWriter, type FolderKey, type Storage } from './sealed-file.js'
 import type { Content } from '../../store/types.js'
-import type { Clock } from '../../util/clock.js'
 import type { Member } from '../../api/types/group.js'
 import type { Ticket } from '../../rpc/wire/removal.js'
-import type { PeersSeenInit } from './peers-seen.js'
-import type { EndedRun, Run, Moment, ShutdownRecord } from './runs.js'
-import type { FolderKey, Storage } from './sealed-file.js'
 
 interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
 

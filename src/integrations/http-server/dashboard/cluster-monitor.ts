@@ -8,8 +8,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../api/errors.js'
-import { MAX_SHOWN, isPresent } from '../../internals.js'
-import { isReady } from '../context.js'
+import { MAX_SHOWN, isPresent, type Figures } from '../../internals.js'
+import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'
 import { summarizeGroups } from './group-summary.js'
 import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.js'
@@ -18,14 +18,11 @@ import { keyUsageOf } from './key-usage.js'
 import { MemberPoller } from './member-poller.js'
 import { pageUrlOf } from './page-url.js'
 import { SteadyVerdict } from './steady-verdict.js'
-import { MAX_MARKS, timelineOf, withRemovals } from './timeline.js'
+import { MAX_MARKS, timelineOf, withRemovals, type Timeline } from './timeline.js'
 import { verdictOf } from './verdict.js'
-import type { Figures } from '../../internals.js'
-import type { ServerState } from '../context.js'
 import type { SendEvent } from './event-streams.js'
 import type { LocalStatus } from './local-status.js'
 import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './snapshot.js'
-import type { Timeline } from './timeline.js'
 
 const SECOND = 1_000
 /** Milliseconds that a round waits for the members' answers. */

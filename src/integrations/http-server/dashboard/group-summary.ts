@@ -1,8 +1,7 @@
 // Adds up the figures of each group over all members.
 
 import { groupBy, sumBy, topKeys } from './aggregate.js'
-import { groupFindings } from './health.js'
-import type { Finding, GroupTotal } from './health.js'
+import { groupFindings, type Finding, type GroupTotal } from './health.js'
 import type { FiguresPair } from './history.js'
 import type { GroupFigures } from '../../internals.js'
 

@@ -1,11 +1,10 @@
 // Finds the members and groups that stand out, and says what to do about them. Pure rules: the live page and the
 // command line show their results.
 
-import { isPresent, isTooSmall, loaderTrouble } from '../../internals.js'
+import { isPresent, isTooSmall, loaderTrouble, type GroupFacts } from '../../internals.js'
 import { count, duration, percent } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
 import type { Member } from '../../../api/types/group.js'
-import type { GroupFacts } from '../../internals.js'
 
 /** One sentence of advice, and the anchor of a longer section in docs/troubleshooting.md. */
 export interface Help { advice: string, manual: string }

@@ -1,9 +1,8 @@
 // Keeps ten minutes of a cluster's rates: one sample per second since monitoring began, and before that one per ten
 // seconds, from the totals that the members have recorded themselves.
 
-import { NOTHING, RateSum, totalOf } from '../../internals.js'
+import { NOTHING, RateSum, totalOf, type Figures, type Rates } from '../../internals.js'
 import { sumBy } from './aggregate.js'
-import type { Figures, Rates } from '../../internals.js'
 
 type RateSample = Rates & { at: number }
 export type HistoryColumns = Record<keyof RateSample, Curve>

@@ -2,11 +2,9 @@
 
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { median, sumBy } from './aggregate.js'
-import { HIGH_DELAY } from './health.js'
-import { ratesOf } from './history.js'
+import { HIGH_DELAY, type MemberMeasurements } from './health.js'
+import { ratesOf, type History } from './history.js'
 import type { Figures, MemberInternals } from '../../internals.js'
-import type { MemberMeasurements } from './health.js'
-import type { History } from './history.js'
 import type { KeySummary, MemberSummary } from './snapshot.js'
 import type { ReceivedNews } from './timeline.js'
 

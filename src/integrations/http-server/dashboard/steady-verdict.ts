@@ -1,8 +1,7 @@
 // Keeps the verdict from flapping: it gets worse at once, but better only after the improvement has lasted.
 
 import { RANKS } from './health.js'
-import { TITLES } from './verdict.js'
-import type { Verdict } from './verdict.js'
+import { TITLES, type Verdict } from './verdict.js'
 
 /** Milliseconds that an improvement has to last. */
 const RECOVERY = 10_000

@@ -5,10 +5,10 @@ import { STATUS_CODES } from 'node:http'
 import { parseDictionary } from 'structured-headers'
 import { randomBytes } from 'node:crypto'
 import { defined } from '../../../api/validation.js'
-import { MAX_STATUS } from '../envelope.js'
-import { appended, areValidTags, endToEnd, matches, selectionOf, tagsOf, valueOf, viaThis } from '../headers.js'
-import type { Times, Envelope, Notes } from '../envelope.js'
-import type { Fields } from '../headers.js'
+import { MAX_STATUS, type Times, type Envelope, type Notes } from '../envelope.js'
+import {
+  appended, areValidTags, endToEnd, matches, selectionOf, tagsOf, valueOf, viaThis, type Fields
+} from '../headers.js'
 import type { OriginResponse } from './request.js'
 
 type Directives = ReadonlyMap<string, string | true>

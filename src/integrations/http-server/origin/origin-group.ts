@@ -8,27 +8,23 @@
 // client gets the response as it arrives. Other members ask the owner on behalf of their clients, see owner-relay.ts.
 // If no client waits, the loader asks without such headers.
 
-import { TimeoutError } from '@libp2p/interface'
+import { TimeoutError, type PeerId } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 import { InvalidationIncompleteError, LoadError, messageOf } from '../../../api/errors.js'
 import { firstOf } from '../../../util/abort-signal.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../../../util/constants.js'
-import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes } from '../envelope.js'
-import { appended, isEndToEnd, selectionOf, textOf, valueOf } from '../headers.js'
-import { endBody, readWhole } from './body.js'
-import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validators } from './freshness.js'
+import {
+  EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope, type Notes
+} from '../envelope.js'
+import { appended, isEndToEnd, selectionOf, textOf, valueOf, type Fields } from '../headers.js'
+import { endBody, readWhole, type BodyStream } from './body.js'
+import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validators, type Head } from './freshness.js'
 import { OriginUrls } from './origin-urls.js'
-import { relayOf } from './owner-relay.js'
+import { relayOf, type RelayedRequest } from './owner-relay.js'
 import { Spool } from './spool.js'
-import type { PeerId } from '@libp2p/interface'
 import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../api/types/group.js'
-import type { Envelope, Notes } from '../envelope.js'
-import type { Fields } from '../headers.js'
 import type { ServedGroupSettings, ServerSettings } from '../options.js'
-import type { BodyStream } from './body.js'
-import type { Head } from './freshness.js'
-import type { RelayedRequest } from './owner-relay.js'
 import type { AskOrigin, OriginResponse, OriginRequest } from './request.js'
 
 export interface ProxyResponse extends Head {

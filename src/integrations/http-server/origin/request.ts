@@ -2,15 +2,12 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { once } from 'node:events'
-import { Agent as HttpAgent, request as httpRequest } from 'node:http'
+import { Agent as HttpAgent, request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { Readable, pipeline } from 'node:stream'
+import { Readable, pipeline, type Transform } from 'node:stream'
 import { createGunzip, createInflate } from 'node:zlib'
 import { BODILESS } from '../envelope.js'
-import { itemsOf } from '../headers.js'
-import type { Fields } from '../headers.js'
-import type { ClientRequest, IncomingMessage } from 'node:http'
-import type { Transform } from 'node:stream'
+import { itemsOf, type Fields } from '../headers.js'
 
 const MAX_HEADER_BYTES = 64 * 1024
 /** Methods that may be sent twice. */
