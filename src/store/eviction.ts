@@ -22,7 +22,7 @@ import type { NodeMemory } from './node-memory.js'
 export type Victims = 'unneeded' | 'replicas' | 'any'
 
 /** As in groupcache: in a full cache, copies give way once they take more than this part of what owned values take. */
-export const HOT_SHARE = 1 / 8
+const HOT_SHARE = 1 / 8
 /**
  * Two uses count as one unless more values than this fraction of the entries were stored between them: rendering one
  * page asks for its values several times.
@@ -104,6 +104,14 @@ export class Eviction<V> {
   get mainItems (): number {
     const { itemsIn } = this.table
     return (itemsIn[NEW] as number) + (itemsIn[PROVEN] as number)
+  }
+
+  /** The bytes that one entry may take: the share of the main cache or of the hot cache, whichever it is in. */
+  limitFor (slot: number): number {
+    const { mainBytes, capacity } = this
+    return (this.table.list[slot] as number) <= PROVEN
+      ? capacity * (1 - HOT_SHARE)
+      : Math.max(capacity - mainBytes, mainBytes * HOT_SHARE)
   }
 
   // ---- following the entries ----

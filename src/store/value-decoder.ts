@@ -3,9 +3,9 @@
 import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { onlyReads } from './codec/built-in.js'
 import { DecodedValue, type Clone } from './decoded-value.js'
-import { PROVEN, type EntryTable } from './entry-table.js'
-import { HOT_SHARE, type Eviction } from './eviction.js'
 import type { Codec } from '../api/types/group.js'
+import type { EntryTable } from './entry-table.js'
+import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'
 
 /**
@@ -104,10 +104,6 @@ export class ValueDecoder<V> {
     if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) {
       return eviction.hasRoom(cost, Math.min(1, reads / FILLING_READS))
     }
-    const { mainBytes, capacity } = eviction
-    const room = (table.list[slot] as number) <= PROVEN
-      ? capacity * (1 - HOT_SHARE)
-      : Math.max(capacity - mainBytes, mainBytes * HOT_SHARE)
-    return cost + (table.cost[slot] as number) <= room && eviction.makeRoom(cost, 'any', slot)
+    return cost + (table.cost[slot] as number) <= eviction.limitFor(slot) && eviction.makeRoom(cost, 'any', slot)
   }
 }
