@@ -118,8 +118,12 @@ export class SimNetwork {
 
   #noteCut (from: string, to: string): void {
     this.cutAt = this.scheduler.now
-    this.#cutAt.set(pairOf(from, to), this.scheduler.now)
+    this.#partUntil(from, to, this.scheduler.now)
     this.upset()
+  }
+
+  #partUntil (a: string, b: string, time: number): void {
+    this.#cutAt.set(pairOf(a, b), Math.max(time, this.#cutAt.get(pairOf(a, b)) ?? -1))
   }
 
   // ---- firewalls between two processes ----
@@ -173,6 +177,7 @@ export class SimNetwork {
   dial (from: SimNode, id: string): Promise<ConnectionEnd> {
     const { promise, resolve, reject } = Promise.withResolvers<ConnectionEnd>()
     let isOver = false
+    const timesOutAt = this.scheduler.now + CONNECT_TIMEOUT
     const timer = from.clock.setTimeout(() => {
       isOver = true
       reject(Object.assign(new Error('the dial timed out'), { name: 'TimeoutError' }))
@@ -186,6 +191,8 @@ export class SimNetwork {
     this.scheduler.after(this.delay(), () => {
       const there = this.processes.get(id)
       const firewall = this.#apart.get(pairOf(from.id, id))
+      // a dial that is lost is not sent again, so the cut keeps the two apart until it times out, even if it heals before
+      if (this.isCutBetween(from.id, id)) this.#partUntil(from.id, id, timesOutAt)
       if (this.isCutBetween(from.id, id) || firewall === 'drops' || (there === undefined && this.doAddressesVanish)) return
       if (there === undefined || firewall === 'refuses') {
         this.scheduler.after(this.delay(), () => { settle(() => { reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })) }) }, from)
