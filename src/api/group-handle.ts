@@ -253,6 +253,8 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     const { memory } = group
     const now = group.clock.now()
+    const value = memory.peekDecoded(key, now)
+    if (value !== MISS) return value
     const entry = memory.peek(key, now, 'servable')
     if (entry !== undefined) return group.decode(key, entry)
     // a replica counts while the owner cannot have finished a removal without this member

@@ -17,6 +17,7 @@
 import { COPY, DELIVERED, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
 import type { NodeMemory } from './node-memory.js'
+import type { StoreSettings } from './types.js'
 
 /** What may be dropped to make room. Decoded values that were not read lately, and delivered values, always may. */
 export type Victims = 'unneeded' | 'replicas' | 'any'
@@ -60,7 +61,8 @@ const OTHERS = [PROVEN, ...HOT]
 export class Eviction<V> {
   /** Counts the evicted values that gets were answered with. */
   count = 0
-  maxBytes = 0
+  /** The store sets them before it stores anything. */
+  settings!: Omit<StoreSettings<never>, 'codec'>
   /** Values that were fresh until before this time are too old to serve. */
   expiredBefore = -Infinity
   readonly table: EntryTable<V>
@@ -86,7 +88,7 @@ export class Eviction<V> {
 
   /** The most bytes that this group can hold. */
   get capacity (): number {
-    return Math.min(this.maxBytes, this.#node.maxBytes)
+    return Math.min(this.settings.maxBytes, this.#node.maxBytes)
   }
 
   /** Bytes of the owned values, and of the moving ones that are not delivered. */
@@ -178,7 +180,8 @@ export class Eviction<V> {
   /** Whether `bytes` more fit into the part `fraction` of the limits of both the group and the process. */
   hasRoom (bytes: number, fraction = 1): boolean {
     const node = this.#node
-    return this.table.bytes + bytes <= fraction * this.maxBytes && node.bytes + bytes <= fraction * node.maxBytes
+    return this.table.bytes + bytes <= fraction * this.settings.maxBytes &&
+      node.bytes + bytes <= fraction * node.maxBytes
   }
 
   /**
@@ -190,7 +193,8 @@ export class Eviction<V> {
     this.#pinned = pinned
     let hasRoom
     while (!(hasRoom = this.hasRoom(bytes))) {
-      const groups = this.table.bytes + bytes > this.maxBytes ? this.#alone : this.#node.groups as Set<Eviction<V>>
+      const groups =
+        this.table.bytes + bytes > this.settings.maxBytes ? this.#alone : this.#node.groups as Set<Eviction<V>>
       if (!this.#dropOne(groups, victims)) break
     }
     this.#pinned = NONE

@@ -84,14 +84,14 @@ export class GroupStore<V> {
     this.#maxStale = Math.max(...times.map(time => typeof time === 'number' ? time : Infinity))
     this.#clearList(COPY)
     this.#decoder = new ValueDecoder(settings.codec, settings.clone ?? false, this.#eviction, this.#node)
-    this.#eviction.maxBytes = settings.maxBytes
+    this.#eviction.settings = this.#settings
     this.#eviction.makeRoom(0)
   }
 
   /** Frees all values and leaves the process's memory limit. Values that are still on their way find no room. */
   close (): void {
     this.clear()
-    this.#eviction.maxBytes = 0
+    this.#eviction.settings = { ...this.#settings, maxBytes: 0 }
     this.#node.groups.delete(this.#eviction)
   }
 
@@ -153,6 +153,13 @@ export class GroupStore<V> {
     if (slot === NONE) return undefined
     const view = this.#table.view(slot)
     return { ...this.#describe(slot, now), bytes: view.length > MAX_PACKED_BYTES ? view : view.slice() }
+  }
+
+  /** As {@link get}, for a value that is kept decoded. It does not count as a use. */
+  peekDecoded (key: string, now: number): V | typeof MISS {
+    const slot = this.#find(key, now, 'servable')
+    const kept = slot === NONE ? undefined : this.#table.decoded[slot]
+    return kept === undefined || kept.isDetached ? MISS : kept.read()
   }
 
   /** As {@link peek}, without the bytes. */

@@ -60,7 +60,7 @@ describe('values:', () => {
     for (let i = 0; i < 50; i++) {
       const [row] = await a.get(key)
       row?.at.setTime(i)
-      expect(row?.at.getTime()).to.equal(5)
+      expect([row?.at.getTime(), a.peek(key)?.[0]?.at.getTime()]).to.deep.equal([5, 5])
     }
     expect(calls.encode + calls.decode).to.be.at.most(7)
   })
