@@ -60,6 +60,7 @@ export class GroupHandle<V> implements Group<V> {
       checkKey(key)
       return getOne(this.#group.reader, key, options === undefined ? undefined : waitOptions(options), report)
     } catch (err) {
+      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }
@@ -98,6 +99,7 @@ export class GroupHandle<V> implements Group<V> {
           return all.map(key => byKey.get(key) as T)
         })
       } catch (err) {
+        // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
         return Promise.reject(err)
       }
     }, { group: this.name, keys })

@@ -36,7 +36,7 @@ export class OwnAddresses {
     const { addressManager, events } = this.#components
     if (addressManager.getListenAddrs().length === 0 || this.current().length > 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const done = this.#stop = resolve as () => void
+    const done: () => void = this.#stop = resolve
     events.addEventListener('transport:listening', done)
     await promise
     events.removeEventListener('transport:listening', done)

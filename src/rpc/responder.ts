@@ -191,7 +191,7 @@ export class Responder implements ReplyStream, OutboxOwner {
   /** @returns how many frames of the turn this has used */
   #onFrame (frame: Buffer): number {
     const id = idOf(frame)
-    switch (frame[0]) {
+    switch (frame[0] as number) {
       case FrameType.get:
         return this.#admit(frame, id)
       case FrameType.trace:

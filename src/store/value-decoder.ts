@@ -43,7 +43,7 @@ export class ValueDecoder<V> {
     if (this.#clone === true) return this.#codec.decode(new Uint8Array(bytes))
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
-    const plain = bytes instanceof Buffer ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
+    const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
     return new DecodedValue(this.#codec.decode(plain), this.#clone, plain).read()
   }
 

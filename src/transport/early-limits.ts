@@ -100,12 +100,12 @@ export function limitUpgrades (upgrader: Upgrader): void {
   for (const [name, choices] of NEGOTIATIONS) {
     const choose = known[name]
     if (typeof choose !== 'function') {
-      warnUnpatched('libp2p', 'what is said before a connection is one is not limited')
+      warnUnpatched('libp2p', 'the data that a peer may send before its handshake is not limited')
       continue
     }
     known[name] = (connection: MessageStream, ...rest: unknown[]): unknown => {
       limitNegotiation(connection, { isHandled: protocol => upgrader[choices]().has(protocol) })
-      return choose.call(known, connection, ...rest)
+      return choose.call(known, connection, ...rest) as unknown
     }
   }
 }

@@ -42,7 +42,7 @@ function part (from: number, length: number): Uint8Array {
 
 /** Makes a stream's own `send` take the fast path. @param onData - gets what the stream receives */
 function useFastPath (stream: Stream, onData: ConstructorParameters<typeof FastStream>[1] = () => {}): void {
-  const usual = (Object.getPrototypeOf(stream) as Stream).send
+  const usual = Reflect.get(Object.getPrototypeOf(stream) as Stream, 'send')
   const fast = new FastStream(stream, onData)
   const send = (data: Parameters<Stream['send']>[0]): boolean => {
     stream.send = usual
@@ -89,7 +89,7 @@ async function open (farTakesIt: boolean): Promise<Ends> {
 
 /** As streams send that are not for requests. */
 function sendUsually (stream: Stream, bytes: Uint8Array): void {
-  (Object.getPrototypeOf(stream) as Stream).send.call(stream, bytes)
+  Reflect.get(Object.getPrototypeOf(stream) as Stream, 'send').call(stream, bytes)
 }
 
 function socketOf (connection: Connection | undefined): Socket {

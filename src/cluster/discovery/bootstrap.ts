@@ -51,7 +51,8 @@ const TRY_OTHERS_AFTER = 1_000
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
   if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)
   const known = optionsObject('bootstrap options', init, ['clock', 'random', 'lookup'])
-  const { clock = systemClock, random = Math.random, lookup = systemLookup as Lookup } = known
+  const { clock = systemClock, random = Math.random } = known
+  const lookup: Lookup = known.lookup ?? systemLookup
   const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress)
   // an address that is listed twice is dialled once
   const seeds = [...new Map(listed.map(seed => [seed.toString(), seed])).values()]

@@ -1,6 +1,6 @@
-// Queries and answers by multicast DNS, on the loopback interface or on the local network. On the network, libp2p's mDNS
-// discovery does the search over IPv4. This file adds the same on each interface with IPv6: a network, or some of its
-// hosts, may lack either.
+// Queries and answers by multicast DNS, on the loopback interface or on the local network. On the network, libp2p's
+// mDNS discovery does the search over IPv4. This file adds the same on each interface with IPv6: a network, or some of
+// its hosts, may lack either.
 
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { createHash } from 'node:crypto'
@@ -147,7 +147,7 @@ export class MulticastSource implements DiscoverySource {
         bound.then(
           () => {
             if ('questions' in packet) mdns.query(packet as createMdns.QueryOutgoingPacket)
-            else mdns.respond(packet as createMdns.ResponseOutgoingPacket)
+            else mdns.respond(packet)
           },
           () => {
             bound = undefined

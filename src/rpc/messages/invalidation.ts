@@ -4,8 +4,8 @@ import {
   MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES
 } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { FieldReader } from '../wire/field-reader.js'
-import { FieldWriter } from '../wire/field-writer.js'
+import type { FieldReader } from '../wire/field-reader.js'
+import type { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
 import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../wire/removal.js'
 import { DIGEST, DONE, readTicket, type FrameBody, type Message } from './message.js'

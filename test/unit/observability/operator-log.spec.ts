@@ -6,7 +6,7 @@ import { NO_FIGURES } from '../../support/group-figures.js'
 import type { GroupFigures } from '../../../src/rpc/wire/figures.js'
 
 describe('the operator\'s log', () => {
-  const { emitWarning } = process
+  const emitWarning = Reflect.get(process, 'emitWarning')
   afterEach(() => { process.emitWarning = emitWarning })
 
   /** Diverts the warnings of this process until the end of the test. */

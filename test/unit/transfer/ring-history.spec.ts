@@ -19,7 +19,7 @@ function historyOf (first: string, ...later: string[]): RingHistory {
   return history
 }
 
-function previous (history: RingHistory, ranking: string, { members = 'abcd', copies = 1 as 1 | 2, now = 0 } = {}): string {
+function previous (history: RingHistory, ranking: string, { members = 'abcd', copies = 1, now = 0 }: { members?: string, copies?: 1 | 2, now?: number } = {}): string {
   return history.previousOwners(hash32(keyRanked(ranking)), copies, now, id => members.includes(id)).join('')
 }
 
