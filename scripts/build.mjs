@@ -57,7 +57,12 @@ async function pack () {
   const { build } = await import('esbuild')
   const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
   const { metafile } = await build({
-    entryPoints: entries.map(entry => relative('dist', entry).replace(/\.js$/, '')).map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
+    entryPoints: [
+      ...entries.map(entry => relative('dist', entry).replace(/\.js$/, '')).map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
+      // tsx rewrites each file that has a dynamic import, which costs time and memory, and loses its source map. As an
+      // entry, this module stays out of the largest file
+      { in: 'src/cluster/discovery/multicast-source.ts', out: 'shared/multicast-source' }
+    ],
     outdir: 'dist',
     bundle: true,
     splitting: true,
