@@ -71,7 +71,8 @@ describe('getMany of keys that other members have in memory', () => {
     const keys = ownKeys(i => `kéy-${i}`, 20)
     await asker.getMany(keys)
     const rounds: number[] = []
-    const timer = setInterval(() => { rounds.push(systemClock.now()) }, 1)
+    // one getMany may span two ticks of the timer
+    const timer = setInterval(() => { if (rounds.push(systemClock.now()) === 5) clearInterval(timer) }, 1)
     const end = systemClock.now() + 1_000
     while (rounds.length < 5 && systemClock.now() < end) await asker.getMany(keys)
     clearInterval(timer)
