@@ -1,4 +1,4 @@
-// Every limit and default in one place, with the reason for its size. Milliseconds and bytes.
+// The limits and defaults that several files share, each with the reason for its size. Milliseconds and bytes.
 
 /** This package's version, as in package.json. */
 export const VERSION = '0.2.0'
