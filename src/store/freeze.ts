@@ -18,7 +18,10 @@ const NUMBER_BYTES = 16
 export const DATE_BYTES = 112
 /** Overhead of a typed array and its buffer. */
 const VIEW_BYTES = 200
-/** Limit on distinct property names that get a Date getter. More names suggest a lookup table rather than rows. */
+/**
+ * An object with more properties is a lookup table rather than a row, and gets no Date getters. Also the number of
+ * getters that are kept for reuse.
+ */
 const MAX_NAMES = 1_000
 const TIMES = Symbol('times')
 const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParams]
@@ -72,9 +75,10 @@ interface Dated { readonly [TIMES]: Readonly<Record<string, number>> }
 /** One getter per property name, so that rows of one kind keep one V8 shape and stay fast to read. */
 const getters = new Map<string, PropertyDescriptor>()
 
-function getterOf (name: string): PropertyDescriptor | undefined {
+function getterOf (name: string): PropertyDescriptor {
   let getter = getters.get(name)
-  if (getter === undefined && getters.size < MAX_NAMES) {
+  if (getter === undefined) {
+    if (getters.size === MAX_NAMES) getters.clear()
     getter = { enumerable: true, get (this: Dated) { return new Date(this[TIMES][name] as number) } }
     getters.set(name, getter)
   }
@@ -110,10 +114,9 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
   const times: Record<string, number> = Object.create(null) as Record<string, number>
   for (const name of names) {
     const part = parts[name]
-    const getter = part instanceof Date ? getterOf(name) : undefined
-    if (getter !== undefined) {
-      times[name] = (part as Date).getTime()
-      Object.defineProperty(shared, name, getter)
+    if (part instanceof Date && names.length <= MAX_NAMES) {
+      times[name] = part.getTime()
+      Object.defineProperty(shared, name, getterOf(name))
     } else {
       const value = shareDates(part, seen)
       // assigning to `__proto__` would set the prototype

@@ -71,4 +71,11 @@ describe('shareDates()', () => {
     const table = Object.fromEntries(Array.from({ length: 2_000 }, (_, i) => [`key ${i}`, new Date(i)]))
     expect(freeze(shareDates(table))).to.equal(undefined)
   })
+
+  it('shares the Dates of a row, however many other names of Dates the process has seen', () => {
+    for (let i = 0; i < 2_000; i++) {
+      const row = shareDates({ [`name ${i}`]: new Date(i) }) as Record<string, Date>
+      expect([typeof freeze(row), row[`name ${i}`]?.getTime()]).to.deep.equal(['number', i])
+    }
+  })
 })
