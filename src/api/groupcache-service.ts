@@ -25,7 +25,7 @@ import { valuesOfMember } from '../transfer/folder/of-member.js'
 import { folderKeysOf } from '../transport/cluster-security.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { availableMemory } from '../util/available-memory.js'
-import { systemClock, type Timer } from '../util/clock.js'
+import { setRealTimeout, systemClock, type Timer } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { deduplicated, warnOnce } from '../util/warnings.js'
@@ -57,6 +57,11 @@ const STORE_SHARE = 1 / 2
 const OWNERS_FOUND_WITHIN = 1_500
 /** The most members or addresses that one kind of network warning names. Further ones usually have the same cause. */
 const MAX_NETWORK_WARNINGS = 16
+/**
+ * Milliseconds for which a stopping node keeps the process running. To close a connection that the peer has just reset,
+ * libp2p waits for a timeout of 500 ms, whose timer does not do that: the process would end before `stop()` resolves.
+ */
+const CLOSING_TIME = 1_000
 
 /** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
@@ -80,6 +85,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #sources: Sources
   #stopBy = -Infinity
   #noOwnersTimer: Timer | undefined
+  #closingTimer: Timer | undefined
   /** How many callers wait in {@link ready} or {@link removeByTag}. */
   #waiting = 0
   #isLeaving = false
@@ -360,7 +366,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   stop (): Promise<void> {
+    this.#closingTimer ??= setRealTimeout(() => {}, CLOSING_TIME)
     return this.#lifecycle.stop()
+  }
+
+  afterStop (): void {
+    systemClock.clearTimeout(this.#closingTimer)
+    this.#closingTimer = undefined
   }
 
   async #listen (): Promise<void> {

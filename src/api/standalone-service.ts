@@ -50,7 +50,8 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       stop: async () => {
         gonePeers.stop()
         await super.stop()
-      }
+      },
+      afterStop: () => { this.afterStop() }
     }
     this.service = service
   }
