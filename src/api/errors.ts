@@ -1,4 +1,4 @@
-// The errors of this library. Flat classes, distinguished by `name`; the cause is kept, and the data are fields.
+// The errors of this library. They are distinguished by `name`; the cause is kept, and the data are fields.
 // Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
 // AbortError.
 
@@ -21,6 +21,21 @@ function keyOf ({ group, key }: KeyErrorInit): string {
 
 function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
   return cause === undefined ? undefined : { cause }
+}
+
+/** The fields of the errors that concern the value of one key. */
+abstract class KeyError extends Error {
+  readonly group: string
+  readonly key: string
+  /** The member at which it happened; undefined = this one. */
+  readonly peerId: PeerId | undefined
+
+  constructor (message: string, init: KeyErrorInit) {
+    super(message, causeOf(init))
+    this.group = init.group
+    this.key = init.key
+    this.peerId = init.peerId
+  }
 }
 
 /** The message of a thrown value of any type: loaders may throw anything. */
@@ -90,12 +105,8 @@ function httpFieldsOf (thrown: unknown): HttpFields {
  * The loader of a group threw, rejected, or took longer than `loadTimeout`; `cause` is what it threw. This error copies
  * the HTTP fields of `cause`, so a 404 from a loader stays a 404, with its own message.
  */
-export class LoadError extends Error {
+export class LoadError extends KeyError {
   override name = 'LoadError'
-  readonly group: string
-  readonly key: string
-  /** The member at which it ran; undefined = this one. */
-  readonly peerId: PeerId | undefined
   /** Why the members that were asked earlier gave no value, if any were asked. */
   earlier: Error | undefined
   /** See {@link LoadCircleError}: it travels with the error. */
@@ -116,11 +127,8 @@ export class LoadError extends Error {
       isClientError(http)
         ? messageOf(init.cause)
         : `loading ${keyOf(init)} failed${where}: ${init.reason ?? messageOf(init.cause)}`,
-      causeOf(init)
+      init
     )
-    this.group = init.group
-    this.key = init.key
-    this.peerId = init.peerId
     const circle = (init.cause as { circle?: LoadCircleError['circle'] } | null | undefined)?.circle
     if (circle !== undefined) this.circle = circle
     Object.assign(this, http)
@@ -159,42 +167,23 @@ export function isCircular (err: unknown): boolean {
 const MAX_CAUSES = 16
 
 /** The codec of a group could not encode or decode the value of a key; `cause` is what the codec threw. */
-export class CodecError extends Error {
+export class CodecError extends KeyError {
   override name = 'CodecError'
-  readonly group: string
-  readonly key: string
-  /** The member at which it happened; undefined = this one. */
-  readonly peerId: PeerId | undefined
 
   constructor (init: KeyErrorInit & { action: 'encode' | 'decode' }) {
-    super(
-      `cannot ${init.action} the value of ${keyOf(init)}: ${messageOf(init.cause)}`,
-      causeOf(init)
-    )
-    this.group = init.group
-    this.key = init.key
-    this.peerId = init.peerId
+    super(`cannot ${init.action} the value of ${keyOf(init)}: ${messageOf(init.cause)}`, init)
   }
 }
 
 /** A value is larger, when encoded, than the group allows. */
-export class ValueTooLargeError extends Error {
+export class ValueTooLargeError extends KeyError {
   override name = 'ValueTooLargeError'
-  readonly group: string
-  readonly key: string
-  /** The member at which it happened; undefined = this one. */
-  readonly peerId: PeerId | undefined
   readonly bytes: number
   /** The group's `maxValueBytes` where it was loaded. */
   readonly limit: number
 
   constructor (init: KeyErrorInit & { bytes: number; limit: number }) {
-    super(
-      `the value of ${keyOf(init)} has ${init.bytes} bytes, the limit is ${init.limit}`
-    )
-    this.group = init.group
-    this.key = init.key
-    this.peerId = init.peerId
+    super(`the value of ${keyOf(init)} has ${init.bytes} bytes, the limit is ${init.limit}`, init)
     this.bytes = init.bytes
     this.limit = init.limit
   }
@@ -244,22 +233,17 @@ export class DuplicateGroupError extends Error {
 }
 
 /** The owner of a key could not be reached, and no other member took over in time; `cause` is the last failure. */
-export class OwnerUnreachableError extends Error {
+export class OwnerUnreachableError extends KeyError {
   override name = 'OwnerUnreachableError'
-  readonly group: string
-  readonly key: string
   /** The owner. */
-  readonly peerId: PeerId
+  declare readonly peerId: PeerId
 
   constructor (init: KeyErrorInit & { peerId: PeerId }) {
     super(
       `the owner of ${keyOf(init)}, ${init.displayName ?? init.peerId.toString()}, could not be reached: ` +
         messageOf(init.cause),
-      causeOf(init)
+      init
     )
-    this.group = init.group
-    this.key = init.key
-    this.peerId = init.peerId
   }
 }
 

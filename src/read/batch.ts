@@ -155,8 +155,10 @@ export class Batch<V> {
         continue
       }
       let flight = gets.joinable(key)
-      if (flight === undefined) started.push(flight = gets.start(key))
-      else counts.joined++
+      if (flight === undefined) {
+        started.push(flight = gets.start(key))
+        flight.isCounted = counts === group.counts
+      } else counts.joined++
       this.#flights[index] = flight
       flight.join((result, err) => { if (this.#flights[index] !== undefined) this.#settle(index, result, err) })
       if (isNested) cycles.follow(load, flight)
@@ -165,10 +167,10 @@ export class Batch<V> {
     this.#started += started.length
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
     if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
-    if (resyncing === undefined) this.#reader.fetch(started, counts)
+    if (resyncing === undefined) this.#reader.fetch(started)
     else {
       void resyncing.then(() => {
-        this.#reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())), counts)
+        this.#reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())))
       })
     }
   }

@@ -39,6 +39,8 @@ export class Flight extends Cancellation {
   /** The result is not kept, because the key was removed meanwhile, or removals no longer reach this flight. */
   isDetached = false
   isOver = false
+  /** Of a get: its outcome counts in the group's statistics. False for a call that was counted before. */
+  isCounted = true
   /** Tags that were removed meanwhile: a result that has one is not kept. */
   removedTags: Set<string> | undefined
   /** {@link Clock.now} at which the flight turned to a source other than the key's owner. */

@@ -10,9 +10,10 @@ import {
   CodecError, GroupNotFoundError, LoadError, OverloadedError, OwnerUnreachableError, PeerUnreachableError, isAnswer,
   isCircular, isLoadFailure, messageOf
 } from '../api/errors.js'
-import { inThisContext } from '../observability/tracing.js'
+import { LOAD, RPC, inThisContext } from '../observability/tracing.js'
 import { MISS } from '../store/group-store.js'
-import { MAX_ASKED } from '../util/constants.js'
+import { rightAfter } from '../util/clock.js'
+import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
 import { NOTHING, type Flight } from './flights.js'
 import type { GetReceiver } from '../rpc/pending-get.js'
 import type { Value } from '../rpc/wire/ask.js'
@@ -47,6 +48,9 @@ interface FailedRead {
 export class GroupReader<V> {
   readonly group: GroupState<V>
   readonly #loads: Loads<V>
+  /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
+  #unsent = new Map<string, RemoteRead>()
+  #unsentKeys = 0
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
     this.group = group
@@ -76,32 +80,42 @@ export class GroupReader<V> {
     return value
   }
 
-  /** Does the work of new flights: one request to each owner, and one load of this member's own keys. */
-  fetch (flights: readonly Flight[], counts: GroupCounts): void {
-    const reads = new Map<string, RemoteRead>()
+  /** Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others. */
+  fetch (flights: readonly Flight[]): void {
+    if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.#sendAll()
     for (const flight of flights) {
       const owner = this.group.remoteOwner(flight.key)
-      if (owner === undefined) this.#loadHere(flight, counts)
-      else addRead(reads, owner, 'get', 1, flight)
+      if (owner === undefined) this.#loadHere(flight)
+      else {
+        addRead(this.#unsent, owner, 'get', 1, flight)
+        if (this.#unsentKeys++ === 0) rightAfter(this.#sendAll)
+      }
     }
-    for (const read of reads.values()) this.#send(read, counts)
+    // a request belongs to one trace, so traced gets cannot share it
+    if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.#sendAll()
   }
 
-  #send (read: RemoteRead, counts: GroupCounts): void {
+  readonly #sendAll = (): void => {
+    const reads = this.#unsent
+    this.#unsent = new Map()
+    this.#unsentKeys = 0
+    for (const read of reads.values()) this.#send(read)
+  }
+
+  #send (read: RemoteRead): void {
     const { group } = this
     const { flights } = read
     let now: number | undefined
     let failures: FailedRead[] = []
     // in the get's trace context, not in the context of the code that opened the stream
-    const failOver = inThisContext((failed: FailedRead[]) => { this.#failed(read, failed, counts) })
+    const failOver = inThisContext((failed: FailedRead[]) => { this.#failed(read, failed) })
     const receiver: GetReceiver = {
-      isOneOfMany: group.settings.loadMany !== undefined,
       isOnlyThere: !group.hasLoader,
       waits: read.turn > 1 ? 'briefly' : 'long',
       answered: (index, value) => {
         const flight = flights[index] as Flight
         flights[index] = undefined
-        const failure = this.#answered(read.member, flight, value, now ??= group.clock.now(), counts)
+        const failure = this.#answered(read.member, flight, value, now ??= group.clock.now())
         if (failure !== undefined) failures.push(failure)
       },
       failed: (index, err) => {
@@ -129,20 +143,14 @@ export class GroupReader<V> {
   }
 
   /** Lands a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
-  #answered (
-    member: string,
-    flight: Flight,
-    value: Value | undefined,
-    now: number,
-    counts: GroupCounts
-  ): FailedRead | undefined {
+  #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
     if (value === undefined) {
       if (group.hasLoader) {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
       }
-      void this.#askLoaders(flight, counts)
+      void this.#askLoaders(flight)
       return undefined
     }
     const { memory, encoder, settings: { hot } } = group
@@ -170,30 +178,30 @@ export class GroupReader<V> {
       const err = new Error(`what ${member} answered cannot be decoded: ${messageOf(cause)}`, { cause })
       return { flight, err, isFinal: true }
     }
-    counts.peerHits++
+    if (flight.isCounted) group.counts.peerHits++
     flight.settle({ bytes, ttl, tags, id, decoded })
     return undefined
   }
 
-  #failed (read: RemoteRead, failures: readonly FailedRead[], counts: GroupCounts): void {
+  #failed (read: RemoteRead, failures: readonly FailedRead[]): void {
     const { peers, ring, clock, times } = this.group
     this.group.counts.peerErrors += failures.length
     times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
     if (failures.some(({ err }) => err instanceof GroupNotFoundError)) ring.lacksGroup(read.member)
     const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)
     if (read.turn > 1 || !isSilent || peers.members.has(read.member)) {
-      this.#failOver(read, failures, counts)
+      this.#failOver(read, failures)
       return
     }
     // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads a fallback value;
     // 3. the successor gives the owner up too, and loads again as the owner
-    const timer = clock.setTimeout(() => { this.#failOver(read, failures, counts) }, VERDICTS_WITHIN)
+    const timer = clock.setTimeout(() => { this.#failOver(read, failures) }, VERDICTS_WITHIN)
     let waiting = failures.length
     for (const { flight } of failures) flight.whenAborted(() => { if (--waiting === 0) clock.clearTimeout(timer) })
   }
 
   /** Sends each flight to the next member in line, or loads its key here. */
-  #failOver ({ member, turn }: RemoteRead, failures: readonly FailedRead[], counts: GroupCounts): void {
+  #failOver ({ member, turn }: RemoteRead, failures: readonly FailedRead[]): void {
     const { group } = this
     const now = group.clock.now()
     const reads = new Map<string, RemoteRead>()
@@ -210,10 +218,10 @@ export class GroupReader<V> {
       flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
-      if (next === undefined || next === group.peers.self) this.#loadHere(flight, counts, err)
+      if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
       else addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : 'forwarded', turn + 1, flight)
     }
-    for (const read of reads.values()) this.#send(read, counts)
+    for (const read of reads.values()) this.#send(read)
   }
 
   /**
@@ -229,15 +237,15 @@ export class GroupReader<V> {
   }
 
   /** @param earlier - why the members asked before could not answer */
-  #loadHere (flight: Flight, counts: GroupCounts, earlier?: Error): void {
+  #loadHere (flight: Flight, earlier?: Error): void {
     this.#loads.load(flight.key, flight, (result, err) => {
       if (flight.isOver) return
       if (result === NOTHING) {
-        void this.#askLoaders(flight, counts, earlier)
+        void this.#askLoaders(flight, earlier)
         return
       }
-      if (result !== undefined) counts.loaded++
-      else if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
+      if (result !== undefined && flight.isCounted) this.group.counts.loaded++
+      if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
       flight.settle(result, err)
     }, earlier !== undefined && isLoadFailure(earlier) ? { earlier } : undefined)
   }
@@ -249,8 +257,8 @@ export class GroupReader<V> {
    *
    * @param earlier - why the members asked before could not answer
    */
-  async #askLoaders (flight: Flight, counts: GroupCounts, earlier?: Error): Promise<void> {
-    const { name, peers, ring, encoder } = this.group
+  async #askLoaders (flight: Flight, earlier?: Error): Promise<void> {
+    const { name, peers, ring, encoder, counts } = this.group
     const { key } = flight
     try {
       for (const member of ring.mayLoad().slice(0, MAX_ASKED)) {
@@ -262,7 +270,7 @@ export class GroupReader<V> {
             if (err instanceof GroupNotFoundError) ring.lacksGroup(member)
           })
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) continue
-        counts.peerHits++
+        if (flight.isCounted) counts.peerHits++
         flight.settle(value)
         return
       }
@@ -272,7 +280,7 @@ export class GroupReader<V> {
         const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
         throw new OwnerUnreachableError({ group: name, key, peerId, displayName, cause: earlier })
       }
-      counts.misses++
+      if (flight.isCounted) counts.misses++
       flight.settle(NOTHING)
     } catch (err) {
       flight.settle(undefined, err)

@@ -24,8 +24,6 @@ export class Outbox {
   readonly #fast: FastStream
   readonly #owner: OutboxOwner
   readonly #clock: Clock
-  /** Requests written since the last flush. */
-  #written = 0
   #isScheduled = false
   #isBlocked = false
   #isContinued = false
@@ -47,11 +45,9 @@ export class Outbox {
     return this.frames.byteLength + this.#fast.stream.writeBufferLength
   }
 
-  /** To be called after each request: sends when this tick's work is done, or when `most` requests wait. */
-  flushSoon (most = Infinity): void {
-    if (this.#isBlocked) return
-    if (++this.#written >= most) this.flush()
-    else if (!this.#isScheduled) this.#schedule(rightAfter)
+  /** To be called after each request: sends when this tick's work is done. */
+  flushSoon (): void {
+    if (!this.#isScheduled) this.#schedule(rightAfter)
   }
 
   /**
@@ -74,7 +70,6 @@ export class Outbox {
 
   /** Sends what was written, unless the stream has to drain first. */
   flush (): void {
-    this.#written = 0
     if (this.#isBlocked || this.frames.byteLength + this.frames.long.byteLength === 0) return
     try {
       // 'drain' comes in a later tick than the send that asked for it

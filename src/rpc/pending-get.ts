@@ -22,8 +22,6 @@ export interface GetReceiver {
   failed (index: number, err: Error): void
   /** Called after each run of results, in the same tick: usually once for each received chunk. */
   flush (): void
-  /** The values are loaded together with others that are wanted in this tick: their requests are sent together. */
-  readonly isOneOfMany?: boolean
   /** Only this peer can supply the values: ask even if the network loses large packets. A small value still arrives. */
   readonly isOnlyThere?: boolean
   readonly waits?: SilenceLimit
@@ -53,7 +51,6 @@ export class PendingGet extends PendingRequest {
     super()
     this.kind = { name: nameOf(ask, keys.length > 1), quota: 'requests' }
     this.waits = receiver.waits
-    this.isOneOfMany = receiver.isOneOfMany === true
     this.mayBeLarge = receiver.isOnlyThere !== true
     this.left = keys.length
     this.#group = group

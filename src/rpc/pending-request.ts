@@ -32,8 +32,6 @@ export abstract class PendingRequest {
   /** The limits that apply to it, and its name in metrics. */
   abstract readonly kind: Pick<Message<never, unknown>, 'name' | 'quota' | 'isUrgent' | 'isSince13'>
   waits: SilenceLimit
-  /** See {@link GetReceiver.isOneOfMany}. */
-  isOneOfMany = false
   /** Whether a peer that was given up is asked all the same. */
   reachesGivenUp = false
   /** Whether the question or the answer may need large packets. */

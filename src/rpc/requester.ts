@@ -41,12 +41,6 @@ interface RequesterInit {
   onSilence?: (() => void) | undefined
 }
 
-/**
- * Once half the usual number of open requests is written, they are sent without waiting for the end of the tick. So the
- * peer works on one half while this process works on the other, instead of taking turns. 16 to 256 loops with one
- * request open each get twice the throughput this way. A half smaller than this is not worth a write of its own.
- */
-const MIN_HALF = 8
 /** Milliseconds without any request but pings, after which a stream is idle. */
 const IDLE_AFTER = 10_000
 /** How many requests the ids can tell apart. Only this limits those that do not count as 'requests'. */
@@ -73,8 +67,6 @@ export class Requester implements Watched {
   readonly #queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
   readonly #answered: PendingRequest[] = []
-  /** The most requests that were open when data arrived, since the watchdog's last check. */
-  #usual = 0
   #lastPing: PendingRequest | undefined
   /** When the stream opened, or the last request but a ping was sent. */
   #usedAt: number
@@ -101,10 +93,6 @@ export class Requester implements Watched {
     return this.#lastPing?.left === 1
   }
 
-  get #openRequests (): number {
-    return this.#slots.length - this.#freeSlots.length
-  }
-
   /** Sends a request, now or when its keys fit, or rejects it. */
   send (request: PendingRequest): void {
     const { kind, left } = request
@@ -114,7 +102,7 @@ export class Requester implements Watched {
     }
     const now = this.#settings.clock.now()
     if (this.pending > 0 && this.contact.isLost(now)) this.close(lostContact(this.pending))
-    const requests = this.#openRequests + this.#queue.length
+    const requests = this.#slots.length - this.#freeSlots.length + this.#queue.length
     const { waiting } = this.#outbox
     const isUrgent = kind.isUrgent === true
     const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
@@ -153,7 +141,7 @@ export class Requester implements Watched {
     this.#slots[slot] = request
     this.pending += left
     this.#watchdog.start(now, this.#init.onSilence !== undefined)
-    this.#outbox.flushSoon(this.#usual < 2 * MIN_HALF || request.isOneOfMany ? Infinity : this.#usual / 2)
+    this.#outbox.flushSoon()
   }
 
   /** Sends any request but a GET, on this stream only. */
@@ -185,10 +173,6 @@ export class Requester implements Watched {
     }
   }
 
-  onCheck (): void {
-    this.#usual = this.#openRequests
-  }
-
   onSilence (): void {
     for (const request of [...this.#slots, ...this.#queue]) {
       if (request !== undefined && this.#watchdog.isOverdue(request.waits)) request.fail(this.#silent())
@@ -207,7 +191,6 @@ export class Requester implements Watched {
 
   readonly onData = (data: BytesOrList): void => {
     const now = this.#watchdog.quietSince = this.#settings.clock.now()
-    this.#usual = Math.max(this.#usual, this.#openRequests)
     const reader = this.#reader
     try {
       if (this.pending > 0 && this.contact.isLost(now)) throw lostContact(this.pending)

@@ -16,8 +16,6 @@ export interface Watched {
   readonly isPinged: boolean
   ping (): void
   close (err: Error): void
-  /** Called at each check of the timeout. */
-  onCheck (): void
   /** Called when the peer falls silent, and again after LONG_SILENCE. */
   onSilence (): void
 }
@@ -95,7 +93,6 @@ export class Watchdog {
     const watched = this.#watched
     const { contact, pending } = watched
     this.#timeoutTimer = undefined
-    watched.onCheck()
     if (pending === 0 && !contact.isNeeded(now)) return
     // this process stood still: the peer's answers may be in the buffers, to be read after this timer
     if (late > this.#interval) this.quietSince = now
