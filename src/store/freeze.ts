@@ -19,7 +19,7 @@ export const DATE_BYTES = 112
 /** Overhead of a typed array and its buffer. */
 const VIEW_BYTES = 200
 /**
- * An object with more properties is a lookup table rather than a row, and gets no Date getters. Also the number of
+ * An object with more Dates is a lookup table rather than a row, and gets no getters for them. Also the number of
  * getters that are kept for reuse.
  */
 const MAX_NAMES = 1_000
@@ -107,14 +107,14 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
   if (known !== undefined) return known
   const parts = value as Record<string, unknown>
   const names = Object.keys(parts)
-  const hasDates = names.some(name => parts[name] instanceof Date)
+  const dates = names.filter(name => parts[name] instanceof Date).length
   // build a new object: turning a property into a getter makes V8 keep the object as a slow dictionary
   const shared = (isArray ? new Array(value.length) : {}) as Record<string, unknown>
   seen.set(value, shared)
   const times: Record<string, number> = Object.create(null) as Record<string, number>
   for (const name of names) {
     const part = parts[name]
-    if (part instanceof Date && names.length <= MAX_NAMES) {
+    if (part instanceof Date && dates <= MAX_NAMES) {
       times[name] = part.getTime()
       Object.defineProperty(shared, name, getterOf(name))
     } else {
@@ -125,5 +125,5 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
       } else shared[name] = value
     }
   }
-  return hasDates ? Object.defineProperties(shared, { [TIMES]: { value: times }, [inspect.custom]: SHOWN }) : shared
+  return dates > 0 ? Object.defineProperties(shared, { [TIMES]: { value: times }, [inspect.custom]: SHOWN }) : shared
 }

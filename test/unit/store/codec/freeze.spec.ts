@@ -72,6 +72,11 @@ describe('shareDates()', () => {
     expect(freeze(shareDates(table))).to.equal(undefined)
   })
 
+  it('shares a large table that has one Date', () => {
+    const rates = Object.fromEntries(Array.from({ length: 2_000 }, (_, i) => [`key ${i}`, i]))
+    expect(freeze(shareDates({ ...rates, updatedAt: new Date(0) }))).to.be.a('number')
+  })
+
   it('shares the Dates of a row, however many other names of Dates the process has seen', () => {
     for (let i = 0; i < 2_000; i++) {
       const row = shareDates({ [`name ${i}`]: new Date(i) }) as Record<string, Date>
