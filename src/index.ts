@@ -73,9 +73,11 @@ export type {
   StaleFor,
   SignalOptions,
   Member,
-  MemberState
+  MemberState,
+  Duration,
+  ManyKey,
+  Size
 } from './api/types/group.js'
-export type { Duration, ManyKey, Size } from './api/types/group.js'
 export type { MemoizeOptions, Memoized } from './api/types/memoize.js'
 export type {
   Discovery,

@@ -4,7 +4,7 @@ import { StreamAbortEvent, StreamCloseEvent, StreamMessageEvent } from '@libp2p/
 import { TypedEventEmitter } from 'main-event'
 import { FrameSink } from './frame-sink.js'
 import { FrameWriter } from '../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, idOf, readGet, typeOf } from '../../src/rpc/wire/frames.js'
+import { FrameType, HEAD_BYTES, idOf, readGet } from '../../src/rpc/wire/frames.js'
 import type { MessageStreamEvents, Stream } from '@libp2p/interface'
 
 type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'>
@@ -106,7 +106,7 @@ export class FakeStream extends TypedEventEmitter<MessageStreamEvents> implement
 /** The frames in some bytes, copied. */
 export function framesIn (...chunks: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameSink(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => { frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
   for (const chunk of chunks) reader.push(chunk)
   return frames
 }

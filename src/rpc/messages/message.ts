@@ -8,7 +8,7 @@
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
-import { HEAD_BYTES, typeOf } from '../wire/frames.js'
+import { HEAD_BYTES } from '../wire/frames.js'
 import type { Lease } from '../../store/lease.js'
 import type { FrameWriter } from '../wire/frame-writer.js'
 import type { Ticket } from '../wire/removal.js'
@@ -100,8 +100,8 @@ export function writeFrame<T> (frames: FrameWriter, id: number, content: Omit<Fr
 /** @throws ProtocolViolationError unless the frame is exactly one body of this type */
 export function readFrame<T> (content: FrameBody<T>, frame: Buffer): T {
   const { type, maxBytes = Infinity } = content
-  if (typeOf(frame) !== type) {
-    throw new ProtocolViolationError(`a frame of type ${typeOf(frame)} where one of type ${type} belongs`)
+  if (frame[0] !== type) {
+    throw new ProtocolViolationError(`a frame of type ${frame[0]} where one of type ${type} belongs`)
   }
   const bytes = frame.length - HEAD_BYTES
   if (bytes > maxBytes) {

@@ -2,22 +2,6 @@
 
 import { isUtf8 } from 'node:buffer'
 import { ProtocolViolationError } from '../../api/errors.js'
-import { ASCII_END } from './field-writer.js'
-
-/**
- * The short text that was read last. Mostly the next frame names the same group or format, and comparing is faster
- * than making a string.
- */
-let lastName = ''
-
-function isAsciiOf (text: string, frame: Uint8Array, at: number, bytes: number): boolean {
-  if (text.length !== bytes) return false
-  for (let i = 0; i < bytes; i++) {
-    const letter = text.charCodeAt(i)
-    if (letter >= ASCII_END || letter !== frame[at + i]) return false
-  }
-  return true
-}
 
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {
@@ -48,10 +32,7 @@ export class FieldReader {
 
   /** A text behind its length in 8 bits. */
   shortText (): string {
-    const bytes = this.u8()
-    if (isAsciiOf(lastName, this.#frame, this.#at, bytes)) this.#take(bytes)
-    else lastName = this.#text(bytes)
-    return lastName
+    return this.#text(this.u8())
   }
 
   /** A text behind its length in 16 bits. */

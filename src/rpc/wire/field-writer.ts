@@ -4,7 +4,7 @@ import { MAX_PACKED_BYTES } from '../../util/constants.js'
 
 /** Up to this length, a loop writes a text faster than a call into Node does. */
 const MAX_LOOPED = 32
-export const ASCII_END = 128
+const ASCII_END = 128
 
 /** Writes a text as UTF-8. The buffer must have space for it. @returns its length in bytes */
 function writeText (buffer: Buffer, text: string, at: number): number {

@@ -85,10 +85,6 @@ export const PIECE_BYTES = 60 * 1024
 export const ASKS: readonly Ask[] =
   ['get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second']
 
-export function typeOf (frame: Buffer): number {
-  return frame.readUInt8(0)
-}
-
 export function idOf (frame: Buffer): number {
   return frame.readUInt32BE(1)
 }
@@ -106,9 +102,7 @@ export function ttlOf (code: number): number {
 /** @throws ProtocolViolationError when there is anything behind the id */
 export function readBare (frame: Buffer): void {
   if (frame.length !== HEAD_BYTES) {
-    throw new ProtocolViolationError(
-      `a frame of type ${typeOf(frame)} and ${frame.length} bytes, expected ${HEAD_BYTES}`
-    )
+    throw new ProtocolViolationError(`a frame of type ${frame[0]} and ${frame.length} bytes, expected ${HEAD_BYTES}`)
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { ProtocolViolationError } from '../../api/errors.js'
 import { FieldReader } from './field-reader.js'
-import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf, typeOf } from './frames.js'
+import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf } from './frames.js'
 import type { ByteBudget } from './byte-budget.js'
 
 const NOTHING = Buffer.alloc(0)
@@ -49,9 +49,9 @@ export class PartAssembler {
     if (left > 0) return undefined
     const frame = this.#frame.subarray(0, this.#held)
     this.close()
-    if (typeOf(frame) === FrameType.part || idOf(frame) !== idOf(part)) {
+    if (frame[0] === FrameType.part || idOf(frame) !== idOf(part)) {
       throw new ProtocolViolationError(
-        `parts of frame ${idOf(part)} that make a frame of type ${typeOf(frame)} and id ${idOf(frame)}`
+        `parts of frame ${idOf(part)} that make a frame of type ${frame[0]} and id ${idOf(frame)}`
       )
     }
     return frame

@@ -1,7 +1,7 @@
 // One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way to say a thing.
 
 import { FieldReader } from '../../../../src/rpc/wire/field-reader.js'
-import { FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue } from '../../../../src/rpc/wire/frames.js'
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
@@ -63,7 +63,7 @@ export const fields: Target<Uint8Array> = {
     // and two of those that it is not for
     for (const byte of frame.subarray(-2)) tried(VIOLATION, () => (WAYS[byte % WAYS.length] as typeof WAYS[number])[1](frame, 0))
     tried(VIOLATION, () => { fieldsOf(frame) })
-    const reads = WAYS.filter(([type]) => type === typeOf(frame)).map(([, own]) => tried(VIOLATION, () => own(frame, idOf(frame)))).filter(read => read !== undefined)
+    const reads = WAYS.filter(([type]) => type === frame.readUInt8(0)).map(([, own]) => tried(VIOLATION, () => own(frame, idOf(frame)))).filter(read => read !== undefined)
     if (reads.length === 0) return 'refused'
     for (const { value } of reads) {
       if (value === undefined) continue

@@ -1,7 +1,7 @@
 // A stream of frames of all kinds, cut anywhere, into the reader of frames and what reads each of them.
 
 import { FrameSink } from '../../../support/frame-sink.js'
-import { idOf, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { idOf } from '../../../../src/rpc/wire/frames.js'
 import { allocatedBy } from '../memory.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { VIOLATION, checkRefusal, must } from '../target.js'
@@ -51,7 +51,7 @@ function read (pieces: readonly Uint8Array[]): Outcome {
     const reader = new FrameSink(frame => {
       if (frame.length > 68 * 1024) hasLong++
       // not all of a long one: it is the same byte again and again
-      frames.push(`${typeOf(frame)} ${idOf(frame)} ${frame.length} ${restOf(frame).toString('latin1', 0, 500)}`)
+      frames.push(`${frame.readUInt8(0)} ${idOf(frame)} ${frame.length} ${restOf(frame).toString('latin1', 0, 500)}`)
     })
     for (const piece of pieces) reader.push(piece)
   })

@@ -4,7 +4,7 @@ import { perKey, startAnsweringEnd } from '../../../support/answering-end.js'
 import { plain } from '../../../support/asking-end.js'
 import { settled } from '../../../support/fake-clock.js'
 import { FrameSink } from '../../../support/frame-sink.js'
-import { FrameType, Status, idOf, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { FrameType, Status, idOf } from '../../../../src/rpc/wire/frames.js'
 import { toFailure } from '../../../../src/rpc/wire/remote-failure.js'
 import { GroupNotFoundError, LoadError } from '../../../../src/api/errors.js'
 import { cut, mutated, shuffled } from '../mutate.js'
@@ -121,7 +121,7 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
 /** As the frames of a fake stream; what cannot be read of its own answers is its mistake. */
 function framesOf (sends: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameSink(frame => { frames.push({ type: typeOf(frame), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => { frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
   try {
     for (const bytes of sends) reader.push(bytes)
   } catch (err) {

@@ -1,7 +1,7 @@
 // A member that owns keys, and answers those who ask it for them with something else, late, or not at all.
 
 import { FrameSink } from '../../../support/frame-sink.js'
-import { FrameType, idOf, readGet, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { FrameType, idOf, readGet } from '../../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
 import { CATCH_UP, MISSED } from '../../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
@@ -31,9 +31,9 @@ const badOwner = (name: string, mayHold: Attack['mayHold'], reply: Reply, more: 
       stream.addEventListener('close', () => { target.wasCutOff() }, { once: true })
       const reader = new FrameSink(frame => {
         const id = idOf(frame)
-        if (typeOf(frame) === FrameType.get) readGet(frame).keys.forEach((_key, i) => { reply(stream, (id + i) >>> 0, () => target.isOver) })
-        else if (typeOf(frame) === CATCH_UP.type) send(stream, bytesOf(frames => { frames.frame(MISSED.type, id, new Uint8Array(5)) }))
-        else if (typeOf(frame) !== FrameType.cancel) send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
+        if (frame.readUInt8(0) === FrameType.get) readGet(frame).keys.forEach((_key, i) => { reply(stream, (id + i) >>> 0, () => target.isOver) })
+        else if (frame.readUInt8(0) === CATCH_UP.type) send(stream, bytesOf(frames => { frames.frame(MISSED.type, id, new Uint8Array(5)) }))
+        else if (frame.readUInt8(0) !== FrameType.cancel) send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
       })
       stream.addEventListener('message', ({ data }) => { for (const part of data instanceof Uint8Array ? [data] : data) reader.push(part) })
     }, { maxInboundStreams: 100 })

@@ -7,7 +7,7 @@ import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
 import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue, typeOf } from '../../../../src/rpc/wire/frames.js'
+import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue } from '../../../../src/rpc/wire/frames.js'
 import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
@@ -150,7 +150,7 @@ describe('parts', () => {
     const frames = new FrameWriter()
     frames.value(1, plain(content(200_000), 5))
     const types: number[] = []
-    new FrameSink(frame => { types.push(typeOf(frame)) }).push(allOf(frames))
+    new FrameSink(frame => { types.push(frame.readUInt8(0)) }).push(allOf(frames))
     expect(types).to.deep.equal([FrameType.value])
   })
 })
