@@ -350,6 +350,7 @@ export class GroupHandle<V> implements Group<V> {
 
   /** Counts `work` as a pending change, which keeps the process running until the work is done. */
   async #change (trace: RemoveTrace, work: () => Promise<void>): Promise<void> {
+    this.#group.reader.sendAll()
     this.#group.changing++
     try {
       await traced(REMOVE, work, trace)

@@ -82,20 +82,21 @@ export class GroupReader<V> {
 
   /** Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others. */
   fetch (flights: readonly Flight[]): void {
-    if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.#sendAll()
+    if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     for (const flight of flights) {
       const owner = this.group.remoteOwner(flight.key)
       if (owner === undefined) this.#loadHere(flight)
       else {
         addRead(this.#unsent, owner, 'get', 1, flight)
-        if (this.#unsentKeys++ === 0) rightAfter(this.#sendAll)
+        if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
       }
     }
     // a request belongs to one trace, so traced gets cannot share it
-    if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.#sendAll()
+    if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
   }
 
-  readonly #sendAll = (): void => {
+  /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */
+  readonly sendAll = (): void => {
     const reads = this.#unsent
     this.#unsent = new Map()
     this.#unsentKeys = 0

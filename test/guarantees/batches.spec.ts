@@ -65,6 +65,17 @@ describe('getMany and getManySettled', () => {
     expect(await getting.finally(release)).to.deep.equal(keys)
   })
 
+  it('are not overtaken by a write that follows in the same tick', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a } = await cluster.group<string>({ hot: false })
+    const key = cluster.key('b')
+    const writes = [() => a.set(key, 'new'), () => a.remove(key), () => a.clear(), () => cluster.member('a').removeByTag('tag')]
+    for (const write of writes) {
+      await a.set(key, 'old', { tags: ['tag'] })
+      expect(await Promise.all([a.get(key), a.getMany([key]), write()]), String(write)).to.deep.equal(['old', ['old'], undefined])
+    }
+  })
+
   it('abort only the loads of a request that no later caller has joined', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const origin = new CountingOrigin({ isSlow: true })
