@@ -10,6 +10,8 @@ import type { Parsed, Shell } from './command.js'
  * or the value has to be long enough for a secret.
  */
 const ASSIGNMENT = /^(?:export\s+)?(?:(?:[A-Z_]+|[a-z_]+|[A-Z\d]+_[A-Z\d_]+) *=(?!=)|[A-Za-z_]\w*=[^=].{7})/m
+/** The last line of such a secret may look like an assignment. */
+const WRAPPED_BASE64 = /^[A-Za-z\d+/]{60,}\r?\n/
 
 /**
  * Reads the cluster's secret or the HTTP server's token. Takes it from the environment or a file, never from the
@@ -45,7 +47,7 @@ export async function secretsIn (
 function secretIn (text: string, variable: string): string | undefined {
   // a single word is a secret even if it begins with #
   const content = /[\s=]/.test(text) ? text.replaceAll(/^\s*#.*\s*/gm, '').trim() : text
-  if (!ASSIGNMENT.test(content)) return content
+  if (!ASSIGNMENT.test(content) || WRAPPED_BASE64.test(content)) return content
   const variables = parseEnv(content)
   const values = Object.values(variables)
   return variables[variable] ?? (values.length === 1 ? values[0] : undefined)

@@ -160,7 +160,7 @@ describe('the files of the program, as people save them', () => {
 
   it('may be bare secrets that resemble a variable or a comment', async () => {
     const base64 = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA='
-    for (const secret of [base64, `${'Ab'.repeat(32)}\n${base64}`, 'JBSWY3DPEHPK3PX=', '#r4nd0m!pw', 'r4nd0m#Pw=1']) {
+    for (const secret of [base64, `${'Ab'.repeat(32)}\n${base64}`, `${'Ab'.repeat(32)}\nabc=`, 'JBSWY3DPEHPK3PX=', '#r4nd0m!pw', 'r4nd0m#Pw=1']) {
       expect((await options(`${secret}\n`, 'secret-file')).node.secret).to.equal(secret)
     }
   })
