@@ -38,6 +38,7 @@ import { settingsOf, type Settings } from './settings.js'
 import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from './validation.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { CacheGroup } from '../read/cache-group.js'
+import type { GroupSettings } from '../read/settings.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Group, GroupOptions, SignalOptions, Member } from './types/group.js'
@@ -229,6 +230,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     checkOptions(options, ['signal'])
     const { view, coherence } = this.#cluster.core
     if (!view.isOpen) throw notStarted()
+    for (const { reader } of this.#groups.values()) reader.sendAll()
     await this.#counted(traced(REMOVE, () => coherence.remover.remove(removal, options.signal), { ...removal }))
   }
 
@@ -295,6 +297,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   refusesBytes (group: string): boolean {
     const codec = this.#groups.get(group)?.settings.codec
     return codec instanceof AnyCodec && !codec.takes('bytes')
+  }
+
+  /** Changes some settings of a store's group. Those that the store adopts from an application still win. */
+  adjust (name: string, settings: Partial<GroupSettings<unknown>>): void {
+    const group = this.#groups.get(name)
+    group?.configure({ ...group.settings, ...settings })
+    this.#registry.onAnnouncement()
   }
 
   /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
@@ -366,13 +375,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   stop (): Promise<void> {
-    this.#closingTimer ??= setRealTimeout(() => {}, CLOSING_TIME)
+    systemClock.clearTimeout(this.#closingTimer)
+    this.#closingTimer = setRealTimeout(() => {}, CLOSING_TIME)
     return this.#lifecycle.stop()
   }
 
   afterStop (): void {
     systemClock.clearTimeout(this.#closingTimer)
-    this.#closingTimer = undefined
   }
 
   async #listen (): Promise<void> {

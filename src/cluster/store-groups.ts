@@ -31,21 +31,22 @@ export class Groups<G> extends Map<string, G> {
  * @param before - the store's settings until now
  */
 export function storeSettings (terms: GroupTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
-  const { ttl = Infinity, staleWhileRevalidate = 0, staleIfError = 0, copies = 1, format, loadTimeout } = terms ?? {}
-  // 'by value' stands for a function of the loading members, which the store does not have
-  const of = (time: number | 'by value'): number => time === 'by value' ? 0 : time
+  const { ttl = Infinity, copies = 1, format, loadTimeout } = terms ?? {}
+  // 'by value' stands for a function of the loading members. A store has one only for the groups of its HTTP server
+  const of = (option: 'staleWhileRevalidate' | 'staleIfError'): GroupSettings<unknown>[typeof option] | undefined =>
+    terms?.[option] !== 'by value' ? terms?.[option] : typeof before?.[option] === 'function' ? before[option] : 0
   const isExpected = (name: string): boolean => format === undefined || format === announcedFormat(name)
   const codec = before?.codec
   const isSame = codec instanceof AnyCodec && codec.fits(isExpected)
   return {
     ...groupSettings<unknown>({
       ttl,
-      staleWhileRevalidate: of(staleWhileRevalidate),
-      staleIfError: of(staleIfError),
+      staleWhileRevalidate: of('staleWhileRevalidate'),
+      staleIfError: of('staleIfError'),
       copies,
       loadTimeout
     }),
-    maxBytes: Infinity,
+    maxBytes: before?.maxBytes ?? Infinity,
     codec: isSame ? codec : new AnyCodec(isExpected)
   }
 }

@@ -25,7 +25,8 @@ export type GroupInternals<V> = Pick<GroupHandle<V>, 'loadAt' | 'lapses'>
  * may come from another copy of this package, so these names have to stay.
  */
 export type MemberInternals = Pick<GroupcacheService,
-  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'setHttpAddress' | 'isRunning' | 'isStore' | 'refusesBytes'>
+  'figuresOf' | 'wideRemovals' | 'ownerOf' | 'dismiss' | 'setHttpAddress' | 'isRunning' | 'isStore' | 'refusesBytes' |
+  'adjust'>
 
 /** Used if an application passes its own implementation of `Groupcache`. */
 const NO_INTERNALS: MemberInternals = {
@@ -34,6 +35,7 @@ const NO_INTERNALS: MemberInternals = {
   ownerOf: () => undefined,
   dismiss () {},
   setHttpAddress () {},
+  adjust () {},
   isRunning: false,
   isStore: false,
   refusesBytes: () => false

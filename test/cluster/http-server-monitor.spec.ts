@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { closeServers, events, openAt } from '../support/http-servers.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
+import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
@@ -10,9 +11,18 @@ import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboa
 afterEach(async () => {
   await closeServers()
   await stopClusters()
+  await stopNodes()
 })
 
 describe('the cluster monitor of an HTTP server', () => {
+  it('reports the name and the display name of a member that was given no name', async () => {
+    const cache = await startNode()
+    const watched = events(`${(await openAt(cache, {})).url}/v1/cluster`)
+    const look = await watched.next('look') as ClusterSnapshot
+    watched.end()
+    for (const each of [look, look.members[0]]) expect(each).to.include({ name: String(cache.peerId), displayName: cache.displayName })
+  })
+
   it('reports what all members do, what they have of a key, and what was removed', async () => {
     const nodes = await testNodes(3)
     const groups = nodes.map(cache => cache.group<string>('users', {

@@ -49,12 +49,13 @@ describe('the HTTP server of a store', () => {
   })
 
   it('refuses a group that no member has, and shows no values of a group that it was not given', async () => {
-    const { url } = await openAt(store, {})
+    const { url } = await openAt(store, { showValues: true })
     const { code, err } = await command(['remove', 'mistyped', 'k', '--url', url])
     expect([code, store.stats().groups['mistyped']], err).to.deep.equal([2, undefined])
     await groupOfApp('private').getMany(KEYS)
     for (const path of ['private/k0', 'private:key?key=k0']) expect((await fetch(`${url}/v1/${path}`)).status).to.equal(404)
     expect((await fetch(`${url}/v1/private:getMany`, { method: 'POST', body: '{"keys":["k0"]}' })).status).to.equal(404)
+    expect(await (await fetch(`${url}/v1/private:look?key=k0`)).json()).to.include.keys('held').and.not.include.keys('value')
   })
 
   for (const first of ['store', 'application']) {
@@ -78,5 +79,15 @@ describe('the HTTP server of a store', () => {
       const answer = await fetch(`${there.url}/v1/notes/${key}`)
       expect([await answer.text(), answer.headers.get('content-type')]).to.deep.equal([key, 'text/csv'])
     }
+  })
+
+  it('applies the maxBytes of such a group, and the stale-while-revalidate of its values', async () => {
+    const { url } = await openAt(store, { groups: { small: { maxBytes: 20_000 } } })
+    const keys = KEYS.filter(key => store.group('small').owner(key).self)
+    const headers = { 'cache-control': 'max-age=0, stale-while-revalidate=600' }
+    for (const key of keys) await fetch(`${url}/v1/small/${key}`, { method: 'PUT', body: 'x'.repeat(8_000), headers })
+    expect(store.stats().groups['small']?.bytes).to.be.within(8_000, 20_000)
+    expect(store.stats().groups['small']?.evictions).to.be.above(0)
+    expect((await fetch(`${url}/v1/small/${keys.at(-1)}`)).status).to.equal(200)
   })
 })

@@ -28,10 +28,10 @@ export const check: Command = {
     for await (const [event, data] of client.events('/v1/cluster', TIMEOUT)) {
       if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`)
       if (event !== 'look') continue
-      const { name, cluster, members, whole: { verdict } } = data as ClusterSnapshot
+      const { name, displayName = name, cluster, members, whole: { verdict } } = data as ClusterSnapshot
       if (++snapshots < MAX_SNAPSHOTS && members.some(isUndecided)) continue
       const states = members.map(({ name, state, findings }) => ({ name, state, findings }))
-      const heading = `${verdict.title}: cluster ${escaped(cluster)}, seen by ${escaped(name)}`
+      const heading = `${verdict.title}: cluster ${escaped(cluster)}, seen by ${escaped(displayName)}`
       shell.print(parsed.flags.json === true
         ? JSON.stringify({ cluster, seenBy: name, ...verdict, members: states })
         : [heading, ...reasonsOf(verdict, '- '), verdict.story].join('\n'))

@@ -41,9 +41,9 @@ export const top: Command = {
     let seconds: SecondRates[] = []
     const timer = setInterval(() => {
       if (last === undefined || json === true || performance.now() - last.at < OUTDATED_AFTER) return
-      const { name, cluster, whole } = last.snapshot
+      const { name, displayName = name, cluster, whole } = last.snapshot
       show(`? NO UPDATE SINCE ${clock(whole.at)}   cluster ${escaped(cluster)}\n` +
-        wrapped(`${escaped(name)} does not answer${alternativesOf(last.snapshot)}`) +
+        wrapped(`${escaped(displayName)} does not answer${alternativesOf(last.snapshot)}`) +
         (shell.isTerminal ? `\n\nThe last update:\n\n${last.text}` : ''))
     }, 1_000)
     const stopKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
@@ -95,7 +95,7 @@ function alternativesOf ({ members }: ClusterSnapshot): string {
 
 /** @param height - of the terminal, in rows */
 function screenOf (
-  { name, cluster, members, whole }: ClusterSnapshot,
+  { name, displayName = name, cluster, members, whole }: ClusterSnapshot,
   seconds: SecondRates[],
   height = Infinity
 ): string {
@@ -115,7 +115,7 @@ function screenOf (
     size(group.maxBytes || null)
   ])
   const sign = { well: '✓', warn: '!', bad: '✕' }[verdict.level]
-  const heading = `cluster ${escaped(cluster)}, seen by ${escaped(name)} at ${clock(at)}`
+  const heading = `cluster ${escaped(cluster)}, seen by ${escaped(displayName)} at ${clock(at)}`
   const rateOf = (field: keyof SecondRates): string =>
     `${count(rates[field]).padStart(8)}/s  ${sparkline(seconds, field)}`
   return [
@@ -141,10 +141,10 @@ function screenOf (
     .join('\n\n')
 }
 
-function memberRow ({ name, self, state, share, since, figures }: MemberSummary): string[] {
-  if (state === 'dead' || state === 'left') return [`${name} (${state})`, ...Array<string>(6).fill(NONE)]
+function memberRow ({ name, displayName = name, self, state, share, since, figures }: MemberSummary): string[] {
+  if (state === 'dead' || state === 'left') return [`${displayName} (${state})`, ...Array<string>(6).fill(NONE)]
   return [
-    `${name}${self ? ' *' : ''}`,
+    `${displayName}${self ? ' *' : ''}`,
     count(figures?.gets),
     percent(share),
     size(figures?.cached),

@@ -16,7 +16,7 @@ import { guard } from './guards.js'
 import { HttpError, errorResponse } from './http-error.js'
 import { handleKey, handleOperation } from './operations.js'
 import { askOrigin } from './origin/request.js'
-import { applicationGroup, createGroup, storeGroup } from './served-group.js'
+import { applicationGroup, createGroup } from './served-group.js'
 import type { Group } from '../../api/types/group.js'
 import type { ServerSettings } from './options.js'
 
@@ -44,11 +44,8 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
       throw new DuplicateGroupError(name)
     }
   }
-  const served = new Map(Array.from(settings.groups, ([name, own]) => {
-    if ('group' in own) return [name, applicationGroup(own.group)]
-    const isOfStore = own.origin === undefined && internals.isStore
-    return [name, isOfStore ? storeGroup(cache.group(name)) : createGroup(name, own, settings, ask)]
-  }))
+  const served = new Map(Array.from(settings.groups, ([name, own]) =>
+    [name, 'group' in own ? applicationGroup(own.group) : createGroup(name, own, settings, ask)]))
   const locks = lockGroups.get(cache) ?? cache.group(LOCKS_GROUP)
   lockGroups.set(cache, locks)
   const server: ServerState = { ...settings, internals, served, locks, hotKeys: new HotKeys() }

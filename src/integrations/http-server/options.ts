@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { checkTemplate } from './origin/origin-urls.js'
-import { DEFAULT_MAX_BYTES, MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
+import { MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
 import { show } from '../../api/errors.js'
 import {
   booleanOption,
@@ -97,7 +97,7 @@ export interface SideDoorOptions {
 export interface ServedGroupSettings extends Lifetimes {
   origin: string | undefined
   timeout: number
-  maxBytes: number
+  maxBytes: number | undefined
 }
 
 export interface ServerSettings {
@@ -240,6 +240,8 @@ function groupOption (what: string, options: unknown): ServedGroupSettings {
     staleWhileRevalidate: lifetimeOption(`${what}: staleWhileRevalidate`, known.staleWhileRevalidate, 0),
     staleIfError: lifetimeOption(`${what}: staleIfError`, known.staleIfError, 0),
     timeout: durationOption(`${what}: timeout`, known.timeout, 60_000),
-    maxBytes: sizeOption(`${what}: maxBytes`, known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 })
+    maxBytes: known.maxBytes === undefined
+      ? undefined
+      : sizeOption(`${what}: maxBytes`, known.maxBytes, { fallback: 0, min: 1024 })
   }
 }

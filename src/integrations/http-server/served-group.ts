@@ -1,8 +1,8 @@
 // A group as the handlers see it. Its values are responses of an HTTP origin, bodies that clients have put, or values
 // of the application itself.
 
-import { MAX_VALUE_BYTES } from '../../util/constants.js'
-import { bytes } from '../internals.js'
+import { DEFAULT_MAX_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
+import { bytes, internalsOf } from '../internals.js'
 import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.js'
 import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.js'
 import type { Group } from '../../api/types/group.js'
@@ -30,7 +30,7 @@ export function createGroup (
 ): ServedGroup {
   const options = {
     codec: bytes(),
-    maxBytes: own.maxBytes,
+    maxBytes: own.maxBytes ?? DEFAULT_MAX_BYTES,
     maxValueBytes: Math.min(server.maxBodyBytes + HEAD_BYTES, MAX_VALUE_BYTES),
     // a body may be slow: a load ends only when the origin is silent for too long
     loadTimeout: 2 ** 31 - 1,
@@ -41,14 +41,22 @@ export function createGroup (
     const origin = new OriginGroup(name, own, server, options, ask)
     return { group: origin.group, isWritable: true, origin, responseOf: decodeEnvelope }
   }
+  const staleTimes = {
+    staleWhileRevalidate: (value: unknown) => envelopeTimes(value as Uint8Array).staleWhileRevalidate,
+    staleIfError: (value: unknown) => envelopeTimes(value as Uint8Array).staleIfError
+  }
+  const internals = internalsOf(server.cache)
+  if (internals.isStore) {
+    internals.adjust(name, { ...staleTimes, maxBytes: own.maxBytes ?? Infinity })
+    return storeGroup(server.cache.group(name))
+  }
   const group = server.cache.group<Uint8Array>(name, {
     ...options,
     load (_key, context) {
       context.setTtl(0)
       return encodeEnvelope(responseOfValue(undefined))
     },
-    staleWhileRevalidate: value => envelopeTimes(value).staleWhileRevalidate,
-    staleIfError: value => envelopeTimes(value).staleIfError
+    ...staleTimes
   })
   return { group, isWritable: true, responseOf: decodeEnvelope }
 }
@@ -59,7 +67,7 @@ export function applicationGroup (group: Group<unknown>): ServedGroup {
 }
 
 /** Serves a store's group that has no origin. It may be an application's, so it gets no codec and no loader here. */
-export function storeGroup (group: Group<unknown>): ServedGroup {
+function storeGroup (group: Group<unknown>): ServedGroup {
   const responseOf = (value: unknown): Envelope => {
     try {
       if (value instanceof Uint8Array) return decodeEnvelope(value)

@@ -163,7 +163,6 @@ export class ClusterMonitor {
     }
     this.#snapshot = {
       ...local,
-      name: local.displayName,
       members,
       whole: {
         at,
@@ -208,7 +207,6 @@ export class ClusterMonitor {
       const isUp = isPresent(view) && silentFor <= SILENT_AFTER
       return {
         ...view,
-        name: view.displayName,
         findings,
         place: RANKS[!isPresent(view) && findings[0]?.level === 'note' ? 'gone' : findings[0]?.level ?? 'well'],
         isMissing,

@@ -8,7 +8,7 @@ import type { Member } from '../../../api/types/group.js'
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
   isStopped?: boolean
-  members: Array<Pick<Member, 'name' | 'state'> & { findings: Finding[] }>
+  members: Array<Pick<Member, 'displayName' | 'state'> & { findings: Finding[] }>
   groups: Array<{ findings: Finding[] }>
   /** The names of members that died and are expected back. */
   missing: string[]
@@ -60,7 +60,7 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
     const verb = missing.length === 1 ? 'is' : 'are'
     found.push(warning(`${listed(missing)} died and ${verb} not back: ${size} are up`, HELP.missing))
   }
-  const ofMembers = present.flatMap(({ name, findings: [worst] }) =>
+  const ofMembers = present.flatMap(({ displayName: name, findings: [worst] }) =>
     worst === undefined || worst.level === 'note' ? [] : { ...worst, name })
   for (const finding of ofMembers) {
     const [first, ...others] = ofMembers.filter(({ advice }) => advice === finding.advice)

@@ -42,7 +42,7 @@ function showVerdict (level, title, reasons, story) {
 
 /** @param {Snapshot} snapshot */
 function showSnapshot (snapshot) {
-  const { cluster, name, served, whole: { verdict: { level, title, reasons, help, story } } } = snapshot
+  const { cluster, displayName, served, whole: { verdict: { level, title, reasons, help, story } } } = snapshot
   latest.snapshot = snapshot
   byId('main').hidden = false
   showConnection('live', false)
@@ -50,7 +50,7 @@ function showSnapshot (snapshot) {
     const { advice, manual } = help[i] ?? {}
     return [reason, advice && [`${advice} `, element('a', { href: `manual#${manual}` }, 'More in the manual')]]
   }), story)
-  render('cluster', `${cluster}, seen by ${name}`)
+  render('cluster', `${cluster}, seen by ${displayName}`)
   render('look-group', served.map(group => element('option', { value: group }, group)))
   showTables(snapshot)
   showPeriod()
@@ -123,10 +123,10 @@ setInterval(() => {
   const silentFor = performance.now() - receivedAt
   if (silentFor <= OUTDATED_AFTER || latest.snapshot === undefined) return
   if (silentFor > RECONNECT_AFTER) connection.abort(new Error('no response'))
-  const { name, members, whole } = latest.snapshot
-  const links = members.flatMap(member => member.self ? [] : pageLink(member, member.name) ?? [])
+  const { displayName, members, whole } = latest.snapshot
+  const links = members.flatMap(member => member.self ? [] : pageLink(member, member.displayName) ?? [])
   showVerdict('old', `No update since ${clock(whole.at)}`, [[
-    `${name}, which serves this page, does not answer. The figures below are from that time.`,
+    `${displayName}, which serves this page, does not answer. The figures below are from that time.`,
     ['Open the page of another member', links.map((link, i) => [i === 0 ? ': ' : ', ', link]), '.']
   ]])
   showConnection('not connected')

@@ -58,13 +58,13 @@ const members = new Table('members', [
   {
     name: 'member',
     class: 'member',
-    value: ({ name }) => name,
+    value: ({ displayName }) => displayName,
     cell: member => [
       element('span', { class: `dot ${member.findings[0]?.level ?? 'well'}`, role: 'img', 'aria-label': member.state }),
-      button(member.name, () => { showMember(member) }, { class: 'plain name' }),
+      button(member.displayName, () => { showMember(member) }, { class: 'plain name' }),
       member.self && span('quiet', ' serves this page'),
       findingsOf(member),
-      member.isMissing && dismissButton(member.name, member.peerId)
+      member.isMissing && dismissButton(member.displayName, member.peerId)
     ]
   },
   {
@@ -93,8 +93,8 @@ const members = new Table('members', [
 /** @param {Member} rendered the member as it was when its button was rendered */
 function showMember (rendered) {
   const member = latest.snapshot?.members.find(({ peerId }) => peerId === rendered.peerId) ?? rendered
-  const { name, peerId, multiaddrs, weight, figures, self } = member
-  render('member-title', name)
+  const { displayName, peerId, multiaddrs, weight, figures, self } = member
+  render('member-title', displayName)
   render('member-details', definitions([
     ['addresses', multiaddrs.join('\n') || NONE],
     ['peer id', peerId],
@@ -191,7 +191,7 @@ const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings
 /** @param {Snapshot} snapshot */
 export function showTables ({ members: all, whole }) {
   // a shortened table still shows all rows with a warning
-  members.show(all.toSorted((a, b) => a.place - b.place || compareNames(a.name, b.name)),
+  members.show(all.toSorted((a, b) => a.place - b.place || compareNames(a.displayName, b.displayName)),
     all.filter(({ place }) => place < 2).length)
   groups.show(whole.groups, whole.groups.filter(({ findings }) => findings.length > 0).length)
   hottest.show(whole.hottest)
