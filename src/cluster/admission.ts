@@ -7,7 +7,7 @@ import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transp
 import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
-import { putLast } from '../util/limits.js'
+import { putLast, shared } from '../util/limits.js'
 import type { Member, SignalOptions } from '../api/types/group.js'
 import type { Dialler } from '../rpc/dialler.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
@@ -158,10 +158,7 @@ export class Admission {
   #dialOnce (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
     // such a caller gets a dial of its own: it must neither fail nor delay other callers
     if (options.signal !== undefined || options.deferred !== undefined) return this.#dial(address, options)
-    const key = `${options.byUser ?? true} ${address.toString()}`
-    const dial = this.#inFlight.get(key) ?? this.#dial(address, options).finally(() => this.#inFlight.delete(key))
-    this.#inFlight.set(key, dial)
-    return dial
+    return shared(this.#inFlight, `${options.byUser ?? true} ${address.toString()}`, () => this.#dial(address, options))
   }
 
   /** Connects, exchanges tables, and admits the peer. @returns its id, which may be this node's */

@@ -7,7 +7,7 @@
 import { pause, within } from '../util/clock.js'
 import { HAND_OVER_DELAY, MAX_BATCH_KEYS } from '../util/constants.js'
 import { WARM_UP } from '../rpc/messages/transfer.js'
-import { BACKOFF, type Sender } from './sender.js'
+import { BACKOFF, SHORT_BACKOFF, type Sender } from './sender.js'
 import type { HandOverProgress } from '../api/types/groupcache.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { TransferContext } from './context.js'
@@ -20,8 +20,7 @@ export interface HandOverLimits {
   maxBytes: number
 }
 
-/** These retries give the receivers time to hear of a change. A stop waits no longer. */
-const SHORT_BACKOFF = BACKOFF.slice(0, 4)
+/** A stop waits no longer for the receivers to hear of a change. */
 const SHORT_BACKOFF_MS = SHORT_BACKOFF.reduce((sum, ms) => sum + ms)
 /** The most rounds in which a replacement is sent the values that were stored during the round before. */
 const MAX_ROUNDS = 3

@@ -4,7 +4,7 @@
 
 import { within } from '../util/clock.js'
 import { BUSY_FOR, LEASE, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_TIMEOUT } from '../util/constants.js'
-import { addTo } from '../util/limits.js'
+import { addTo, shared } from '../util/limits.js'
 import { hash32 } from '../cluster/ring/hash-ring.js'
 import { placement } from '../cluster/ring/placement.js'
 import { MovingLease, type Lease } from '../store/lease.js'
@@ -57,8 +57,8 @@ export class PreviousValues {
   probeAll (now: number): boolean {
     const { view, clock } = this.#context
     const { sources } = this.#group
-    for (const [id, { expiresAt }] of sources) if (now > expiresAt || !view.has(id)) sources.delete(id)
-    const uncertain = [...sources].filter(([id, { isCertain }]) => !isCertain && this.#mayAsk(id))
+    for (const id of sources.keys()) if (now > sources.expiresAt || !view.has(id)) sources.delete(id)
+    const uncertain = [...sources].filter(([id, isCertain]) => !isCertain && this.#mayAsk(id))
     if (uncertain.length > 0 && now >= sources.probeAt) {
       sources.probeAt = now + ++sources.probes * PROBE_BACKOFF
       const answers = Promise.all(uncertain.map(([id]) => this.#probe(id)))
@@ -71,17 +71,18 @@ export class PreviousValues {
   }
 
   /** Compares removals with a member, and asks whether it holds values for this member. Never rejects. */
-  async #probe (id: string): Promise<void> {
+  #probe (id: string): Promise<void> {
     const { name, history, sources } = this.#group
-    try {
-      // a member gains no further values for this member until the ring changes again
-      const { holding } = await this.#receiver.pull(id, name, 0, history.current.mark)
-      const source = sources.get(id)
-      if (holding === 'none') sources.delete(id)
-      else if (holding === 'some' && source !== undefined) source.isCertain = true
-    } catch (err) {
-      this.#context.log('%s did not say which values it holds for this member - %e', id, err)
-    }
+    return shared(sources.probing, id, async () => {
+      try {
+        // a member gains no further values for this member until the ring changes again
+        const { holding } = await this.#receiver.pull(id, name, 0, history.current.mark)
+        if (holding === 'none') sources.delete(id)
+        else if (holding === 'some' && sources.has(id)) sources.set(id, true)
+      } catch (err) {
+        this.#context.log('%s did not say which values it holds for this member - %e', id, err)
+      }
+    })
   }
 
   /** See {@link TransferHooks.fetch}. */
@@ -155,7 +156,7 @@ export class PreviousValues {
     if (isOwner) {
       // a member that has not answered may be frozen, so it is asked only for the keys that it has owned
       const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...sources.keys()]
-      ids = [...previous.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id)?.isCertain)]
+      ids = [...previous.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id))]
     } else {
       // The member that sent the get here may not know yet that the holder of the replica is the owner now. And just
       // after a change of the ring, the replica may not have moved yet
@@ -173,9 +174,10 @@ export class PreviousValues {
 
   /** Whether another member's values could pass the check. */
   #mayAsk (id: string): boolean {
-    const peer = this.#context.network.peer(id)
+    const { network, clock } = this.#context
+    const peer = network.peer(id)
     // with manual membership, only a stream shows the version
-    return this.#receiver.checks.get(id)?.isPossible(this.#group.movedAt(id)) === true &&
+    return this.#receiver.checks.get(id)?.isPossible(this.#group.history.changedAt(clock.now())) === true &&
       !(peer.isAsked && peer.isLegacy)
   }
 
@@ -199,26 +201,24 @@ export class PreviousValues {
     waits: GetReceiver['waits'],
     values: Map<string, Value>
   ): Promise<void> {
-    const {
-      view,
-      coherence: { catchUp }
-    } = this.#context
-    const { name, encoder } = this.#group
+    const { view, clock, coherence: { catchUp } } = this.#context
+    const { name, encoder, history, settings } = this.#group
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const check = this.#receiver.checks.get(id)
       if (check === undefined || !view.isOpen) return
       catchUp.onTakeOver()
       const request = check.begin()
-      const movedAt = this.#group.movedAt(id)
+      const askedAt = clock.now()
       // the next keys need not be asked for there if the member has sent everything by now
       if (attempt === 0 && this.#group.sources.has(id)) void this.#probe(id)
       const answers = await this.#get(id, keys, mode, waits)
       if (!this.#mayAsk(id)) return
-      const isCurrent = check.of(request, name, movedAt)
+      const isCurrent = check.of(request, name)
       keys = keys.filter((key, i) => {
         const value = answers[i]
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
-        if (isCurrent?.({ key, tags: value.tags }) === false) return true
+        const movedAt = history.movedAt(id, hash32(key), settings.copies, askedAt)
+        if (isCurrent?.({ key, tags: value.tags }, movedAt) === false) return true
         values.set(key, value)
         return false
       })
@@ -267,11 +267,11 @@ export class PreviousValues {
       const values = await this.#get(id, wanted, 'second', 'briefly')
       if (lapses !== fence.lapses || !history.current.keepsKeys(id, ring)) return
       const now = clock.now()
-      const isCurrent = check.of(request, name, now)
+      const isCurrent = check.of(request, name)
       for (const [i, key] of wanted.entries()) {
         const value = values[i]
         if (value?.mayKeep !== true || memory.roleOf(key) !== undefined) continue
-        if (isCurrent?.({ key, tags: value.tags }) !== false && encoder.isReadable(value.format, value.bytes)) {
+        if (isCurrent?.({ key, tags: value.tags }, now) !== false && encoder.isReadable(value.format, value.bytes)) {
           memory.put(key, value, now, 'copy', value.lease)
         }
       }

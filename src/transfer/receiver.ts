@@ -12,8 +12,8 @@ import type { Ticket } from '../rpc/wire/removal.js'
 import type { Lease } from '../store/lease.js'
 import type { ReplicaLeases } from './replica-leases.js'
 
-const DEFERRED: Receipt = { outcome: 'deferred', refused: [], epoch: 0 }
-const DECLINED: Receipt = { ...DEFERRED, outcome: 'declined' }
+export const DEFERRED: Receipt = { outcome: 'deferred', refused: [], epoch: 0 }
+export const DECLINED: Receipt = { ...DEFERRED, outcome: 'declined' }
 
 export class Receiver {
   readonly #context: TransferContext
@@ -50,14 +50,13 @@ export class Receiver {
     const group = id === 0 ? undefined : groupNamed(name)
     if (id !== 0 && group === undefined) throw new GroupNotFoundError(name)
     const isReplica = role === 'replica'
-    if (!isReplica) group?.sources.add(from, group.movedAt(from), clock.now(), true)
+    if (!isReplica) group?.sources.add(from, clock.now(), true)
     else if (group?.settings.copies === 1 && !isPredecessor(from)) return DECLINED
     await untilFenceOpen(this.#context)
     // 1. a key is set; 2. this member joins, and takes the new value; 3. another member reports that set as a missed
     // removal, and the value is lost
     if (!isReplica || isPredecessor(from)) await catchUp.complete()
     const { lapses } = fence
-    const movedAt = isReplica ? undefined : group?.movedAt(from)
     const owners = view.ringOf(name)
     const ring = owners.current
     const { request, heard, inProgress, format, records, lease: contact } = await this.pull(from, name, id)
@@ -73,11 +72,11 @@ export class Receiver {
     }
     if (!group.encoder.acceptFormat(format)) return { ...DECLINED, epoch }
     catchUp.onTakeOver()
-    const isCurrent = check.of(request, name, movedAt ?? now, heard)
+    const isCurrent = check.of(request, name, heard)
     const owner = isReplica ? from : view.self
     const { refused, stored } = group.memory.append(records, now, held?.lease, (hash, record) =>
       ring.owner(hash) === owner &&
-      isCurrent?.(record) !== false &&
+      isCurrent?.(record, isReplica ? now : group.history.movedAt(from, hash, group.settings.copies, now)) !== false &&
       (format !== '' || group.encoder.isReadable(format, record.value)))
     if (!isReplica) group.takenOver += stored
     return { outcome: 'stored', refused, epoch }

@@ -14,14 +14,8 @@ import type { RemovalLog } from '../invalidation/removal-log.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 
-/**
- * How far back removals are compared. Older ones need no check: a value waits no longer than TAKE_OVER_WINDOW for its
- * new owner, and a member that is notified of a removal notifies the key's owner within MISSED_MARGIN, or ends their
- * streams. The owner then catches up before it answers again.
- */
-const COMPARED_FOR = TAKE_OVER_WINDOW + MISSED_MARGIN
-
-export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }) => boolean
+/** @param movedAt - when the sender stopped owning the value, at the earliest */
+export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }, movedAt: number) => boolean
 
 /** What was unconfirmed at the moment when values were requested. */
 export interface Request { readonly tickets: readonly Ticket[], readonly position: number }
@@ -45,8 +39,9 @@ export class RemovalCheck {
   /** Call this right before values are requested. */
   begin (): Request {
     const now = this.#clock.now()
-    for (const [ticket, at] of this.#unconfirmed) if (at < now - COMPARED_FOR) this.#unconfirmed.delete(ticket)
-    for (const ticket of this.#ticketsSince(this.#position)) this.#unconfirmed.set(ticket, now)
+    const since = this.#since()
+    for (const [ticket, at] of this.#unconfirmed) if (at < since) this.#unconfirmed.delete(ticket)
+    for (const ticket of this.#log.ticketsSince(since, this.#position)) this.#unconfirmed.set(ticket, now)
     this.#position = this.#log.position
     return { tickets: [...this.#unconfirmed.keys()], position: this.#position }
   }
@@ -62,29 +57,28 @@ export class RemovalCheck {
   /**
    * Returns the check for the values of an answer. It is valid only in this tick.
    *
-   * @param movedAt - when the sender stopped owning the values, at the earliest
    * @param heard - further removals that the sender had heard of when it read the values
    * @returns undefined = all values are current
    */
-  of (request: Request, group: string, movedAt: number, heard: readonly Ticket[] = []): IsCurrent | undefined {
-    const since = this.#since(movedAt)
-    const doubts = new Set([...request.tickets, ...this.#ticketsSince(request.position)])
+  of (request: Request, group: string, heard: readonly Ticket[] = []): IsCurrent | undefined {
+    const doubts = new Set([...request.tickets, ...this.#log.ticketsSince(this.#since(), request.position)])
     for (const ticket of heard) doubts.delete(ticket)
-    if (doubts.size === 0 && this.isPossible(movedAt)) return undefined
+    if (doubts.size === 0 && this.isPossible()) return undefined
     const confirmed = { has: (ticket: Ticket) => !doubts.has(ticket) }
-    return ({ key, tags }) => this.#log.isCurrent(group, key, tags, since, confirmed)
+    return ({ key, tags }, movedAt) => this.#log.isCurrent(group, key, tags, this.#since(movedAt), confirmed)
   }
 
   /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */
-  isPossible (movedAt: number): boolean {
+  isPossible (movedAt?: number): boolean {
     return this.#log.isCompleteSince(this.#since(movedAt))
   }
 
-  #since (movedAt: number): number {
-    return Math.max(movedAt, this.#joinedAt) - MISSED_MARGIN
-  }
-
-  #ticketsSince (position: number): Ticket[] {
-    return this.#log.ticketsSince(Math.max(this.#clock.now() - COMPARED_FOR, this.#joinedAt - MISSED_MARGIN), position)
+  /**
+   * How far back removals are compared. Older ones need no check: a value waits no longer than TAKE_OVER_WINDOW for its
+   * new owner, and a member that is notified of a removal notifies the key's owner within MISSED_MARGIN, or ends their
+   * streams. The owner then catches up before it answers again.
+   */
+  #since (movedAt = -Infinity): number {
+    return Math.max(movedAt, this.#joinedAt, this.#clock.now() - TAKE_OVER_WINDOW) - MISSED_MARGIN
   }
 }

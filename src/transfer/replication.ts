@@ -7,7 +7,7 @@ import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } f
 import { addTo } from '../util/limits.js'
 import { placement } from '../cluster/ring/placement.js'
 import { hash32, type HashRing } from '../cluster/ring/hash-ring.js'
-import { BACKOFF, type Sender } from './sender.js'
+import { SHORT_BACKOFF, type Sender } from './sender.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
@@ -16,8 +16,6 @@ import type { TransferGroup } from './transfer-group.js'
 const SLICE = 4_096
 /** If more keys than this wait for a holder, it is sent all its replicas again instead. */
 const MAX_BACKLOG = 8_192
-/** After these retries, the values that a holder has not taken wait for the next heartbeat. */
-const SWEEP_BACKOFF = BACKOFF.slice(0, 4)
 
 type KeysByGroup = Map<TransferGroup, Set<string>>
 
@@ -120,7 +118,8 @@ export class Replication {
     await pause(clock, HAND_OVER_DELAY)
     const snapshot = group.memory.snapshot(clock.now(), role => role === 'owned')
     while (!snapshot.isDone && view.isOpen && group.history.current === ring) {
-      await this.#send(group, SWEEP_BACKOFF, snapshot.split(hash => {
+      // after these retries, the values that a holder has not taken wait for the next heartbeat
+      await this.#send(group, SHORT_BACKOFF, snapshot.split(hash => {
         const holder = this.#holderOn(ring, hash)
         return holder !== undefined && this.#holders.get(holder)?.needsAll !== true && isDue(hash, holder)
           ? holder

@@ -9,11 +9,13 @@ const MAX_PREVIOUS_OWNERS = 2
 /** Up to this many members that joined in a row can each find the member after them in the order of a key. */
 export const MAX_IN_A_ROW = 8
 
+interface PastRing { readonly ring: HashRing, readonly until: number }
+
 export class RingHistory {
   current = new HashRing()
   readonly #self: string
   /** The latest first. */
-  #past: Array<{ readonly ring: HashRing, readonly until: number }> = []
+  #past: PastRing[] = []
   #joinedAt = -Infinity
 
   constructor (self: string) {
@@ -26,20 +28,37 @@ export class RingHistory {
    */
   record (ring: HashRing, now: number, hasJoined: boolean): void {
     if (hasJoined) this.#joinedAt = now
-    this.#past = [{ ring: this.current, until: now }, ...this.#past]
-      .filter(({ until }, i) => i < MAX_PAST_RINGS && now - until <= TAKE_OVER_WINDOW)
+    this.#past = [{ ring: this.current, until: now }, ...this.#recent(now)].slice(0, MAX_PAST_RINGS)
     this.current = ring
   }
 
   /** When the ring last changed; `now` if that was too long ago for any value to be on its way. */
   changedAt (now: number): number {
-    const at = this.#past[0]?.until ?? now
-    return now - at <= TAKE_OVER_WINDOW ? at : now
+    return this.#recent(now)[0]?.until ?? now
+  }
+
+  /**
+   * When the value of a key may have begun to wait at member `id`, at the earliest. That is the last change of the
+   * ring, unless this member owned the key before that, and `id` has since neither owned it nor kept its replica.
+   */
+  movedAt (id: string, hash: number, copies: 1 | 2, now: number): number {
+    let at = this.changedAt(now)
+    for (const [i, { ring }] of this.#recent(now).entries()) {
+      const placed = placement(ring, hash, copies)
+      if (placed[0] === this.#self) at = this.#past[i + 1]?.until ?? -Infinity
+      else if (placed.includes(id)) break
+    }
+    return at
   }
 
   /** The members on the present ring and on the recent ones. */
   get members (): string[] {
     return this.#rings.flatMap(ring => ring.peers.map(({ id }) => id))
+  }
+
+  /** The past rings whose values may still be on their way. */
+  #recent (now: number): PastRing[] {
+    return this.#past.filter(({ until }) => now - until <= TAKE_OVER_WINDOW)
   }
 
   get #rings (): HashRing[] {
@@ -54,7 +73,7 @@ export class RingHistory {
     const lately = this.#past.filter(({ until }) => now - until < LEASE)
     // there may have been more
     if (lately.length === MAX_PAST_RINGS) return true
-    return lately.some(({ ring }) => keys.some(key => ring.owners(hash32(key), 1)[0] === this.#self))
+    return lately.some(({ ring }) => keys.some(key => ring.owner(hash32(key)) === this.#self))
   }
 
   /**
@@ -64,8 +83,7 @@ export class RingHistory {
    * owned the key until then. That member may be leaving by now, and appear only on an earlier ring.
    */
   previousOwners (hash: number, copies: 1 | 2, now: number, isMember: (id: string) => boolean): string[] {
-    const placements = this.#past.flatMap(({ ring, until }) =>
-      now - until <= TAKE_OVER_WINDOW ? [placement(ring, hash, copies)] : [])
+    const placements = this.#recent(now).map(({ ring }) => placement(ring, hash, copies))
     for (const ring of now - this.#joinedAt <= TAKE_OVER_WINDOW ? this.#rings : []) {
       const position = ring.owners(hash, MAX_IN_A_ROW).indexOf(this.#self)
       if (position !== -1) placements.push(placement(ring, hash, copies, position + 1))

@@ -6,6 +6,7 @@ import { pause } from '../util/clock.js'
 import { GroupNotFoundError } from '../api/errors.js'
 import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { randomId, untilFenceOpen, type TransferContext } from './context.js'
+import { DECLINED, DEFERRED } from './receiver.js'
 import type { PackedBatch, Snapshot } from '../store/snapshot.js'
 import type { TransferGroup } from './transfer-group.js'
 
@@ -17,6 +18,8 @@ const MIN_BATCH_BYTES = 32 * 1024
  * the ring, or not have the group yet.
  */
 export const BACKOFF = [5, 50, 200, 400, 1_000, 3_000, 10_000]
+/** These retries give the receivers time to hear of a change. */
+export const SHORT_BACKOFF = BACKOFF.slice(0, 4)
 const NO_RECORDS = new Uint8Array()
 
 export interface Transfer {
@@ -89,8 +92,8 @@ export class Sender {
       return receipt
     } catch (err) {
       log('%s did not take values of group %s - %e', to, offer.group, err)
-      if (err instanceof UnsupportedProtocolError) return { outcome: 'declined', refused: [], epoch: 0 }
-      return err instanceof GroupNotFoundError ? { outcome: 'deferred', refused: [], epoch: 0 } : undefined
+      if (err instanceof UnsupportedProtocolError) return DECLINED
+      return err instanceof GroupNotFoundError ? DEFERRED : undefined
     }
   }
 

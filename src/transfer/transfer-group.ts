@@ -53,19 +53,12 @@ export class TransferGroup {
     this.#wasAlone = context.view.size <= 1
   }
 
-  /** When the values that a member holds for this one lost their previous owner, at the earliest. */
-  movedAt (id: string): number {
-    const now = this.#context.clock.now()
-    return Math.max(this.sources.get(id)?.since ?? this.history.changedAt(now), now - TAKE_OVER_WINDOW)
-  }
-
   /** This member may have gained keys, whose values any member of the recent rings may hold. */
   #expectValues (): void {
     const { view: { self }, clock } = this.#context
-    const sources = new ValueSources()
+    this.sources = new ValueSources()
     // a client-only member asks them too: that is how a store learns the group's name, and restores it from its folder
-    for (const id of this.history.members) if (id !== self) sources.add(id, this.movedAt(id), clock.now(), false)
-    this.sources = sources
+    for (const id of this.history.members) if (id !== self) this.sources.add(id, clock.now(), false)
   }
 
   /** This member begins the group, and takes its keys over from the others, as one that joins does. */

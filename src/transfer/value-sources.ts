@@ -3,23 +3,20 @@
 
 import { TAKE_OVER_WINDOW } from '../util/constants.js'
 
-interface Source {
-  /** When this member gained the keys, at the earliest. */
-  readonly since: number
-  readonly expiresAt: number
-  /** The member has said that it holds some values. */
-  isCertain: boolean
-}
-
-/** The sources after one change of the ring, by id. */
-export class ValueSources extends Map<string, Source> {
+/** The sources after one change of the ring: by id, whether the member has said that it holds some values. */
+export class ValueSources extends Map<string, boolean> {
+  /** After this {@link Clock.now}, no member holds any. */
+  expiresAt = -Infinity
   /** How often those that have not answered were asked, and when they may be asked again. */
   probes = 0
   probeAt = -Infinity
   /** Set while loads wait for the answers to the first probes. */
   firstProbes: Promise<void> | undefined
+  /** One probe at a time to each member: it may name thousands of removals, and each get would send its own. */
+  readonly probing = new Map<string, Promise<void>>()
 
-  add (id: string, since: number, now: number, isCertain: boolean): void {
-    this.set(id, { since, expiresAt: now + TAKE_OVER_WINDOW, isCertain })
+  add (id: string, now: number, isCertain: boolean): void {
+    this.set(id, isCertain)
+    this.expiresAt = now + TAKE_OVER_WINDOW
   }
 }

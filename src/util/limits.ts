@@ -19,3 +19,10 @@ export function dropOldest<K> (entries: Map<K, unknown> | Set<K>, max: number): 
 export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
   sets.set(key, (sets.get(key) ?? new Set<V>()).add(item))
 }
+
+/** Returns the promise that is pending for a key, or else starts `work` and keeps its promise until it settles. */
+export function shared<K, V> (pending: Map<K, Promise<V>>, key: K, work: () => Promise<V>): Promise<V> {
+  const promise = pending.get(key) ?? work().finally(() => pending.delete(key))
+  pending.set(key, promise)
+  return promise
+}

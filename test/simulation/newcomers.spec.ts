@@ -70,3 +70,20 @@ describe('where logs of removals are full', () => {
     await expectOutcome(replacementMeetsRemover(more), 1, 'no violation')
   })
 })
+
+describe('a member that had to drop everything when it joined', () => {
+  it('takes the values of a member that stops half a minute later', async () => {
+    const cluster = new CalmCluster(1, { hot: false })
+    const [a, b, newcomer] = cluster.nodes
+    cluster.start(a, b)
+    await cluster.run(SETTLED)
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => newcomer.core.view.size === 3)
+    newcomer.core.coherence.catchUp.dropAll()
+    await cluster.done(a.group.getMany(KEYS))
+    await cluster.run(30_000)
+    await cluster.done(a.leave())
+    await cluster.done(b.group.getMany(KEYS))
+    expect(cluster.origin.loads).to.have.length(KEYS.length)
+  })
+})

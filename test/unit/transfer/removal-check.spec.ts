@@ -14,30 +14,30 @@ describe('the check of values from another member', () => {
   })
 
   const remove = (ticket: number, key: string): void => { log.add({ ticket, removal: { kind: 'keys', group: 'g', keys: [key] } }) }
-  const refused = (isCurrent: IsCurrent | undefined): string[] => ['a', 'b', 'c'].filter(key => isCurrent?.({ key, tags: [] }) === false)
+  const refused = (isCurrent: IsCurrent | undefined, movedAt = clock.now()): string[] => ['a', 'b', 'c'].filter(key => isCurrent?.({ key, tags: [] }, movedAt) === false)
 
   it('refuses a value whose removal the sender lacks, until the sender confirms it, and asks about each removal only until then', () => {
     remove(1, 'a')
     remove(2, 'b')
     const first = check.begin()
-    expect(refused(check.of(first, 'g', clock.now(), check.confirm(first, [2])))).to.deep.equal(['b'])
+    expect(refused(check.of(first, 'g', check.confirm(first, [2])))).to.deep.equal(['b'])
     const second = check.begin()
     expect(second.tickets).to.deep.equal([2])
-    expect(check.of(second, 'g', clock.now(), check.confirm(second, []))).to.equal(undefined)
+    expect(check.of(second, 'g', check.confirm(second, []))).to.equal(undefined)
   })
 
   it('refuses a value that was removed after the request, unless the sender names that removal', () => {
     const request = check.begin()
     remove(1, 'a')
     remove(2, 'b')
-    expect(refused(check.of(request, 'g', clock.now(), [2]))).to.deep.equal(['a'])
+    expect(refused(check.of(request, 'g', [2]))).to.deep.equal(['a'])
   })
 
   it('does not apply a confirmation to values that were requested before it', () => {
     remove(1, 'a')
     const request = check.begin()
     check.confirm(check.begin(), [])
-    expect(refused(check.of(request, 'g', clock.now()))).to.deep.equal(['a'])
+    expect(refused(check.of(request, 'g'))).to.deep.equal(['a'])
   })
 
   it('looks back to before the value lost its owner, however late it comes', () => {
@@ -45,13 +45,15 @@ describe('the check of values from another member', () => {
     const movedAt = clock.now() + MISSED_MARGIN / 2
     clock.jump(3 * MISSED_MARGIN)
     const request = check.begin()
-    expect([movedAt, clock.now()].map(at => refused(check.of(request, 'g', at)))).to.deep.equal([['a'], []])
+    expect([movedAt, clock.now()].map(at => refused(check.of(request, 'g'), at))).to.deep.equal([['a'], []])
   })
 
   it('refuses everything while this member does not know what it has missed', () => {
     log.markIncomplete()
-    expect(refused(check.of(check.begin(), 'g', clock.now()))).to.deep.equal(['a', 'b', 'c'])
+    expect(refused(check.of(check.begin(), 'g'))).to.deep.equal(['a', 'b', 'c'])
+    const movedAt = clock.now()
     clock.jump(MISSED_MARGIN + 1)
-    expect(check.of(check.begin(), 'g', clock.now())).to.equal(undefined)
+    const isCurrent = check.of(check.begin(), 'g')
+    expect([refused(isCurrent, movedAt), refused(isCurrent)]).to.deep.equal([['a', 'b', 'c'], []])
   })
 })

@@ -23,6 +23,31 @@ function previous (history: RingHistory, ranking: string, { members = 'abcd', co
   return history.previousOwners(hash32(keyRanked(ranking)), copies, now, id => members.includes(id)).join('')
 }
 
+describe('the value of a key may have waited at another member', () => {
+  /** The rings change at 1,000, 2,000 and so on. Member a has begun alone, as each process does. */
+  function movedAt (rings: string[], ranking: string, id: string, copies: 1 | 2 = 1, later = 0): number {
+    const history = new RingHistory('a')
+    for (const [i, ids] of ['a', ...rings].entries()) history.record(ringOf(ids), 1_000 * i, i === 1)
+    return history.movedAt(id, hash32(keyRanked(ranking)), copies, 1_000 * rings.length + later)
+  }
+
+  it('since this member gained the key, whatever has changed later', () => {
+    expect(movedAt(['abcd', 'acd', 'ac'], 'bacd', 'b')).to.equal(2_000)
+  })
+
+  it('since the owner died, if the other member kept the replica', () => {
+    expect(movedAt(['abcd', 'acd'], 'bcad', 'c', 2)).to.equal(2_000)
+  })
+
+  it('since this member first owned the key, if the other member had no part in it since', () => {
+    expect(movedAt(['abcd', 'acd'], 'bacd', 'd')).to.equal(0)
+  })
+
+  it('not at all, if the ring has been stable for long', () => {
+    expect(movedAt(['abcd'], 'abcd', 'b', 1, 2 * TAKE_OVER_WINDOW)).to.equal(1_000 + 2 * TAKE_OVER_WINDOW)
+  })
+})
+
 describe('the previous owners of a key', () => {
   it('are those on the earlier rings, the latest two first, as long as they are members', () => {
     const history = historyOf('abcd', 'abc', 'ab', 'a')
