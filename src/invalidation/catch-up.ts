@@ -5,6 +5,7 @@ import { ConnectionLostError, PeerUnreachableError } from '../api/errors.js'
 import { CATCH_UP } from '../rpc/messages/invalidation.js'
 import { within } from '../util/clock.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { shared } from '../util/limits.js'
 import { ALL_REMEMBERED, type MissedRemovals } from './missed-removals.js'
 import type { Ports } from './ports.js'
 import type { RemovalLog } from './removal-log.js'
@@ -73,12 +74,7 @@ export class CatchUp {
 
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
   with (id: string): Promise<void> {
-    let work = this.#inProgress.get(id)
-    if (work === undefined) {
-      work = this.#with(id).finally(() => this.#inProgress.delete(id))
-      this.#inProgress.set(id, work)
-    }
-    return work
+    return shared(this.#inProgress, id, () => this.#with(id))
   }
 
   /**
@@ -125,7 +121,7 @@ export class CatchUp {
    */
   async after (id: string, elapsed: number, timeout = CATCH_UP_TIMEOUT): Promise<void> {
     const { clock } = this.#ports
-    if (await this.#ask(id, elapsed, timeout) ?? timedOut(id)) return
+    if (await this.#ask(id, elapsed, timeout)) return
     // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was notified
     // of every removal since
     if (Math.max(elapsed, clock.now() - this.droppedAt) < MAX_STANDSTILL) return
@@ -157,11 +153,10 @@ export class CatchUp {
     this.#caughtUp.delete(id)
     if (!this.#isUnannounced(id)) {
       await this.after(id, this.#ports.clock.now() - this.#knownUntil(id))
-    } else if (!(await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT) ?? timedOut(id))) {
+    } else if (!await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)) {
       // The peer remembers too little, so this node drops its values and goes on as if it had just met the cluster:
-      // 1. two new processes find each other first, and pass a value; 2. they meet members whose logs are full; 3.
-      //    after
-      // dropAll() they would refuse the values that those members hand over.
+      // 1. two new processes find each other first, and pass a value; 2. they meet members whose logs are full;
+      // 3. after dropAll() they would refuse the values that those members hand over.
       this.#dropValues()
       this.#knownAtTakeOver = undefined
       await this.after(id, this.#ports.clock.now() - this.#startedAt)
@@ -170,13 +165,17 @@ export class CatchUp {
   }
 
   /**
-   * Asks a peer for the removals of the last `elapsed` milliseconds, and applies them.
-   * @returns false = it does not remember them all; undefined = it did not answer in time
+   * Asks a peer for the removals of the last `elapsed` milliseconds, and applies them. Rejects when the peer does not
+   * answer in time.
+   *
+   * @returns false = it does not remember them all
    */
-  async #ask (id: string, elapsed: number, timeout: number): Promise<boolean | undefined> {
+  async #ask (id: string, elapsed: number, timeout: number): Promise<boolean> {
     const { clock, network } = this.#ports
-    const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => undefined)
-    if (missed === undefined || missed === 'all') return missed && false
+    const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => {
+      throw new PeerUnreachableError(id, 'it did not say in time what was missed')
+    })
+    if (missed === 'all') return false
     this.#missed.apply(missed, id)
     return true
   }
@@ -218,8 +217,4 @@ export class CatchUp {
     // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }
-}
-
-function timedOut (id: string): never {
-  throw new PeerUnreachableError(id, 'it did not say in time what was missed')
 }

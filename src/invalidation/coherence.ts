@@ -45,7 +45,7 @@ export class Coherence {
     this.catchUp = new CatchUp(ports, this.log, this.missed)
     this.resync = new Resync(ports, this.catchUp)
     this.fence = this.resync.fence
-    this.sets = new SetGate(clock, this.log, this.coordinator, this.catchUp, this.fence)
+    this.sets = new SetGate(clock, this)
     this.remover = new Remover(ports, this)
   }
 

@@ -105,8 +105,7 @@ export class Coordinator {
     if (part === undefined) this.apply(announced, true)
     else {
       // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to
-      //    store
-      // the value instead of the owner
+      // store the value instead of the owner
       this.#removals.touch(announced)
       group.invalidate(announced.removal)
     }

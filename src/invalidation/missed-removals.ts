@@ -3,7 +3,7 @@
 import { CATCH_UP } from '../rpc/messages/invalidation.js'
 import { EVERY_GROUP, namesOf, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/constants.js'
-import { addTo } from '../util/limits.js'
+import { addTo, shared } from '../util/limits.js'
 import { Part, type RemovalLog } from './removal-log.js'
 import type { Coordinator } from './coordinator.js'
 import type { Notifier } from './notifier.js'
@@ -39,6 +39,7 @@ export class MissedRemovals {
   /** @param missed - a part of the log of member `from`, in its order */
   apply (missed: readonly Announced[], from: string): void {
     const { view } = this.#ports
+    const { position } = this.#removals
     const sets: StoredSets = new Map()
     /** By member, the removals of which it is notified unless it has heard of them. */
     const unlessHeard = new Map<string, Set<Announced>>()
@@ -62,6 +63,7 @@ export class MissedRemovals {
         if (removal.kind !== 'keys') for (const id of view.others()) if (id !== from) addTo(unlessHeard, id, announced)
       }
     }
+    this.#removals.sortIn(missed, position)
     for (const [id, removals] of unlessHeard) {
       void this.heardBy(id).then(heard => {
         for (const announced of removals) if (!heard.has(announced.ticket)) void this.#notifier.notify([id], announced)
@@ -71,9 +73,7 @@ export class MissedRemovals {
 
   /** Asks a member which removals it has heard of; none if it does not answer. */
   heardBy (id: string): Promise<ReadonlySet<Ticket>> {
-    const asking = this.#asking.get(id) ?? this.#ask(id).finally(() => this.#asking.delete(id))
-    this.#asking.set(id, asking)
-    return asking
+    return shared(this.#asking, id, () => this.#ask(id))
   }
 
   async #ask (id: string): Promise<ReadonlySet<Ticket>> {

@@ -1,7 +1,6 @@
 // What the removal protocol needs from the node: the ring, the network and the groups. Members are named by peer id.
 
 import type { Network } from '../rpc/network.js'
-import type { Peer } from '../rpc/peer.js'
 import type { Removal, NewValue } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 import type { Logger } from '@libp2p/interface'
@@ -9,7 +8,7 @@ import type { Logger } from '@libp2p/interface'
 /** All classes of this folder share one such object. */
 export interface Ports {
   readonly view: ClusterView
-  readonly network: RemovalNetwork
+  readonly network: Network
   readonly groups: ReadonlyMap<string, InvalidatedGroup>
   readonly clock: Clock
   /** From 0 to 1, as Math.random. */
@@ -28,14 +27,6 @@ export interface Ports {
   /** Called after this process was frozen for `elapsed` milliseconds: the others may have declared it dead. */
   readonly onStandstill: (elapsed: number) => void
 }
-
-export interface RemovalNetwork extends Pick<Network, 'holders' | 'endLeases'> {
-  peer (id: string): RemovalPeer
-  asked (unless: (id: string) => boolean): RemovalPeer[]
-}
-
-export type RemovalPeer =
-  Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'call' | 'reached' | 'avoid' | 'endStreams'>
 
 export interface ClusterView {
   readonly self: string

@@ -39,9 +39,17 @@ const SEEDS = { all: 0, keys: 1, tag: 2 }
  */
 const KEPT_AFTER_STANDSTILL = 63 / 64
 
+/** Ranks begin as whole numbers, so this leaves room between two of them for the removals of many reports. */
+const RANK_STEP = 1 / 1_024
+
 export interface WideRemoval { readonly ago: number, readonly removal: Exclude<Removal, { kind: 'keys' }> }
 
-interface Logged { readonly at: number, readonly announced: Announced }
+interface Logged {
+  readonly at: number
+  readonly announced: Announced
+  /** Orders the entries as the removals happened, as far as this member knows; see {@link RemovalLog.sortIn}. */
+  rank: number
+}
 
 export class RemovalLog {
   readonly #clock: Clock
@@ -83,7 +91,7 @@ export class RemovalLog {
     const now = this.#clock.now()
     this.#byTicket.set(this.#byTicket.append(announced.ticket, now, part), DIGEST, digest)
     this.touch(announced, now)
-    this.#entries.push({ at: now, announced })
+    this.#entries.push({ at: now, announced, rank: this.position })
     this.#count(announced.removal, 1)
     // drops many entries at once, because taking the first off an array moves all the others
     const oldest = now - REMOVALS_KEPT_FOR
@@ -92,6 +100,25 @@ export class RemovalLog {
       this.#dropWhile(() => !this.#fits(kept))
     } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) {
       this.#dropWhile(({ at }) => at < oldest)
+    }
+  }
+
+  /**
+   * Ranks the removals that were new in another member's report before those that follow them there. Otherwise:
+   * 1. a key is removed, and then set; 2. this member joins, and is notified of the set; 3. it hears of the removal;
+   * 4. it reports both in that order to the owner, which concludes that it stored the value too late, and drops it.
+   *
+   * @param position - the log's {@link position} before the report was applied
+   */
+  sortIn (reported: readonly Announced[], position: number): void {
+    if (position === this.position) return
+    const entries = new Map(this.#entries.map(entry => [entry.announced.ticket, entry]))
+    let next = Infinity
+    for (const { ticket } of reported.toReversed()) {
+      const entry = entries.get(ticket)
+      if (entry === undefined) continue
+      if (entry.rank > position) entry.rank = Math.min(entry.rank, next - RANK_STEP)
+      else next = Math.min(next, entry.rank)
     }
   }
 
@@ -207,7 +234,10 @@ export class RemovalLog {
     const since = this.#clock.now() - elapsed - MISSED_MARGIN
     // removals of one moment may have been dropped in part
     if (this.#droppedUntil !== undefined && since <= this.#droppedUntil) return 'all'
-    return this.#entries.filter(({ at }) => at >= since).map(({ announced }) => announced)
+    return this.#entries
+      .filter(({ at }) => at >= since)
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ announced }) => announced)
   }
 
   /**

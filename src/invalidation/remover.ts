@@ -11,13 +11,11 @@ import {
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import { PATIENTLY, removalOf, type Coordinator } from './coordinator.js'
+import { PATIENTLY, removalOf } from './coordinator.js'
 import { digestOf, type Notifier } from './notifier.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Ports } from './ports.js'
-import type { ReadFence } from './read-fence.js'
-import type { RemovalLog } from './removal-log.js'
-import type { SetGate } from './set-gate.js'
+import type { SetGate, SetParts } from './set-gate.js'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
@@ -46,11 +44,8 @@ interface RemovalBatch extends PromiseWithResolvers<void> {
   readonly callers: IsAbandoned[]
 }
 
-interface RemoverParts {
-  readonly log: RemovalLog
+interface RemoverParts extends SetParts {
   readonly notifier: Notifier
-  readonly coordinator: Coordinator
-  readonly fence: ReadFence
   readonly sets: SetGate
 }
 

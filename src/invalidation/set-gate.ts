@@ -9,29 +9,31 @@ import type { Clock } from '../util/clock.js'
 import type { CatchUp } from './catch-up.js'
 import type { ReadFence } from './read-fence.js'
 
+/** The parts of the removal protocol that a set passes through. */
+export interface SetParts {
+  readonly log: RemovalLog
+  readonly coordinator: Coordinator
+  readonly catchUp: CatchUp
+  readonly fence: ReadFence
+}
+
 export class SetGate {
   readonly #clock: Clock
-  readonly #removals: RemovalLog
-  readonly #coordinator: Coordinator
-  readonly #catchUp: CatchUp
-  readonly #fence: ReadFence
+  readonly #parts: SetParts
 
-  constructor (clock: Clock, removals: RemovalLog, coordinator: Coordinator, catchUp: CatchUp, fence: ReadFence) {
+  constructor (clock: Clock, parts: SetParts) {
     this.#clock = clock
-    this.#removals = removals
-    this.#coordinator = coordinator
-    this.#catchUp = catchUp
-    this.#fence = fence
+    this.#parts = parts
   }
 
   /** See {@link Coordinator.set}. */
   set (setting: Setting): Promise<number> {
-    return this.#admit(setting, () => this.#coordinator.set(setting))
+    return this.#admit(setting, () => this.#parts.coordinator.set(setting))
   }
 
   /** See {@link Coordinator.store}. */
   async store (setting: Setting): Promise<void> {
-    await this.#admit(setting, () => this.#coordinator.store(setting))
+    await this.#admit(setting, () => this.#parts.coordinator.store(setting))
   }
 
   /**
@@ -45,20 +47,20 @@ export class SetGate {
    * directly, while the set waits counts as later.
    */
   #admit<T> ({ ticket, newValue, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
+    const { log, coordinator, catchUp, fence } = this.#parts
     const since = this.#clock.now()
-    const isOpen = this.#fence.isOpen(since)
-    const waiting = isOpen ? this.#catchUp.joining() : this.#fence.resync()
+    const isOpen = fence.isOpen(since)
+    const waiting = isOpen ? catchUp.joining() : fence.resync()
     if (waiting === undefined) return store()
-    const removals = this.#removals
-    const isNew = removals.fromNow()
-    const { drops } = this.#catchUp
+    const isNew = log.fromNow()
+    const { drops } = catchUp
     return waiting.then<T | number>(() => {
       const isEarlier = (other: Ticket): boolean =>
-        isOpen && !(isNew(other) && removals.partOf(other) === Part.invalidated)
+        isOpen && !(isNew(other) && log.partOf(other) === Part.invalidated)
       const { group, key, tags } = newValue
-      return drops === this.#catchUp.drops && removals.isCurrent(group, key, tags, since, { has: isEarlier })
+      return drops === catchUp.drops && log.isCurrent(group, key, tags, since, { has: isEarlier })
         ? store()
-        : this.#coordinator.remove(ticket, removalOf(newValue), hop)
+        : coordinator.remove(ticket, removalOf(newValue), hop)
     })
   }
 }

@@ -34,6 +34,7 @@ export class CalmCluster {
   readonly #scheduler = new Scheduler()
   readonly #network: SimNetwork
   readonly #newNode: (id: string, i: number) => SimNode
+  readonly #unusedIds: string[]
 
   constructor (seed: number, options: SimNodeInit['options'] = {}, makers?: SimNodeInit['makers'], isUnnamed = false, places: readonly Place[] = IDS.map(() => ({})), hasFolder = false, timing = TIMINGS.lan) {
     const scheduler = this.#scheduler
@@ -45,6 +46,7 @@ export class CalmCluster {
     const machine = hasFolder ? new SimMachine(() => scheduler.now) : undefined
     this.#newNode = (id, i) => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing, random, skew: () => 0, trace, place: places[i] ?? {}, machine })
     this.nodes = ALL_IDS.slice(0, places.length).map(this.#newNode) as unknown as CalmCluster['nodes']
+    this.#unusedIds = ALL_IDS.slice(places.length)
   }
 
   get now (): number {
@@ -64,6 +66,11 @@ export class CalmCluster {
   /** Returns a new process with the id and the name of one of the nodes. It has not started. */
   another (node: SimNode): SimNode {
     return this.#newNode(node.id, this.nodes.indexOf(node))
+  }
+
+  /** Returns a new process with the name of one of the nodes, and an id that no process has had. It has not started. */
+  withNewId (node: SimNode): SimNode {
+    return this.#newNode(this.#unusedIds.shift() as string, this.nodes.indexOf(node))
   }
 
   /** Lets so many milliseconds pass, or fewer. */

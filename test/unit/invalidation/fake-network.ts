@@ -4,13 +4,16 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { digestOf } from '../../../src/invalidation/notifier.js'
 import type { Lease } from '../../../src/store/lease.js'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
-import type { RemovalNetwork, RemovalPeer } from '../../../src/invalidation/ports.js'
+import type { Network } from '../../../src/rpc/network.js'
+import type { Peer } from '../../../src/rpc/peer.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc/wire/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-export class FakeNetwork implements ClusterView, RemovalNetwork {
+type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'call' | 'reached' | 'avoid' | 'endStreams'>
+
+export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly self = 'me'
   isOpen = true
   /** Peers that members name, but that have not spoken yet. */

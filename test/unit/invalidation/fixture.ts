@@ -24,7 +24,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
   const groups = new Map([['g', group]])
   const ports: Ports = {
     view: network,
-    network,
+    network: network as unknown as Ports['network'],
     groups,
     clock,
     random: seeded(1),
