@@ -218,6 +218,17 @@ export class Process {
     return () => { this.#node.thaw('as it came') }
   }
 
+  /** Its next request of a kind to another process gets lost, and is never answered. */
+  loseNext (kind: { readonly name: string }, other: Process): void {
+    const peer = this.#node.core.network.peer(other.id)
+    const call = peer.call.bind(peer)
+    peer.call = (message, ...rest) => {
+      if (message !== kind) return call(message, ...rest)
+      peer.call = call
+      return new Promise(() => {})
+    }
+  }
+
   // ---- what it knows ----
 
   /** Whether it has started, and takes calls. */

@@ -30,6 +30,18 @@ function keepsWhatComesBack (): () => void {
   return patch(MovingLease, 'fate', original => function (this: MovingLease, owner, change, now) { return owner === change.ring.self ? 'own' : original.call(this, owner, change, now) })
 }
 
+/** A new contact with an owner continues the lease of its replicas at once. */
+function renewsWithoutAsking (): () => void {
+  return patch(ReplicaLeases, 'renew', original => function (this: ReplicaLeases, ...args) {
+    const undo = patch(CatchUp, 'pull', () => async () => true)
+    try {
+      return original.apply(this, args)
+    } finally {
+      undo()
+    }
+  })
+}
+
 export const mutations: readonly Mutation[] = [
   {
     name: 'neither the previous nor the new owner applies a removal to a moving value',
@@ -60,6 +72,16 @@ export const mutations: readonly Mutation[] = [
     name: 'a value is used after its lease has ended, though no other member has confirmed it',
     scenario: transfers.onlyOtherMemberIsCutOff,
     apply: () => patch(ReplicaLeases, 'confirm', original => async function (this: ReplicaLeases) { return original.call(this, []) })
+  },
+  {
+    name: 'a moving value is given to a third owner though contact with the second one was lost',
+    scenario: transfers.thirdOwnerAsks,
+    apply: () => patch(MovingLease, 'isBroken', () => () => false)
+  },
+  {
+    name: 'the lease of replicas is renewed without asking what was removed since it ended',
+    scenario: transfers.holderIsBackAfterRemoval,
+    apply: renewsWithoutAsking
   },
   {
     name: 'a replacement catches up only on the time since its own start',

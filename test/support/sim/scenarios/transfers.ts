@@ -1,6 +1,7 @@
 // Scenarios in which a removal meets a value on its way to a new owner or to a replica.
 
-import { REPLICA_DELAY } from '../../../../src/util/constants.js'
+import { CATCH_UP, INVALIDATE } from '../../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP_TIMEOUT, REPLICA_DELAY } from '../../../../src/util/constants.js'
 import { MOMENT, SETTLED } from '../scenario.js'
 import type { Process, Scenario, World } from '../scenario.js'
 
@@ -155,5 +156,52 @@ export const onlyOtherMemberIsCutOff: Scenario = {
     world.cut(previous, newcomer)
     await newcomer.remove(keys)
     await previous.expectCurrent(keys)
+  }
+}
+
+/**
+ * 1. A key gets a new owner, which is cut off from the previous one at once; 2. it waits out the lease and removes the
+ * key; 3. it leaves, and a third member that has not heard of the removal gets the key; 4. that member asks the
+ * previous owner, which still holds the value for the second one.
+ */
+export const thirdOwnerAsks: Scenario = {
+  guardsAgainst: 'stale read',
+  timing: 'wan',
+  async script (world) {
+    const { previous, newcomer, keys } = await join(world)
+    const third = world.process()
+    world.cut(newcomer, previous, third)
+    await newcomer.remove(keys)
+    third.start()
+    await third.join(previous)
+    await world.wait(MOMENT)
+    await newcomer.leave()
+    third.hearOf(newcomer)
+    await third.expectCurrent(third.ownKeys)
+  }
+}
+
+/**
+ * 1. The holder of a replica is cut off, and the owner waits out the lease and removes the value; 2. they are in
+ * contact again, and the owner renews the lease, while the catch-up of its new stream is still unanswered; 3. they are
+ * cut off once more.
+ */
+export const holderIsBackAfterRemoval: Scenario = {
+  guardsAgainst: 'stale read',
+  options: { copies: 2 },
+  timing: 'wan',
+  async script (world) {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await owner.get(keys)
+    await world.wait(REPLICATED)
+    const repair = world.cut(owner, holder)
+    owner.loseNext(INVALIDATE, holder)
+    await owner.remove(keys)
+    holder.loseNext(CATCH_UP, owner)
+    repair()
+    await world.wait(CATCH_UP_TIMEOUT - MOMENT)
+    world.cut(owner, holder)
+    await holder.expectCurrent(keys)
   }
 }
