@@ -73,21 +73,19 @@ export class MissedRemovals {
 
   /** Asks a member which removals it has heard of; none if it does not answer. */
   heardBy (id: string): Promise<ReadonlySet<Ticket>> {
-    return shared(this.#asking, id, () => this.#ask(id))
-  }
-
-  async #ask (id: string): Promise<ReadonlySet<Ticket>> {
     const { network, log } = this.#ports
-    try {
-      // asks for the whole log first: this member may have heard of a removal long after member `id` did
-      for (const elapsed of [ALL_REMEMBERED, 0]) {
-        const missed = await network.peer(id).call(CATCH_UP, elapsed)
-        if (missed !== 'all') return new Set(missed.map(({ ticket }) => ticket))
+    return shared(this.#asking, id, async () => {
+      try {
+        // asks for the whole log first: this member may have heard of a removal long after member `id` did
+        for (const elapsed of [ALL_REMEMBERED, 0]) {
+          const missed = await network.peer(id).call(CATCH_UP, elapsed)
+          if (missed !== 'all') return new Set(missed.map(({ ticket }) => ticket))
+        }
+      } catch (err) {
+        log('%s did not say which removals it has heard of - %e', id, err)
       }
-    } catch (err) {
-      log('%s did not say which removals it has heard of - %e', id, err)
-    }
-    return new Set()
+      return new Set<Ticket>()
+    })
   }
 
   /**

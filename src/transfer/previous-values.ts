@@ -146,7 +146,6 @@ export class PreviousValues {
   #sourcesOf (key: string, now: number): string[] {
     const { view, network } = this.#context
     const { settings: { copies }, history, sources } = this.#group
-    if (sources.size === 0 && copies === 1) return []
     const hash = hash32(key)
     const owner = history.current.owner(hash)
     const isOwner = owner === view.self
@@ -201,11 +200,11 @@ export class PreviousValues {
     waits: GetReceiver['waits'],
     values: Map<string, Value>
   ): Promise<void> {
-    const { view, clock, coherence: { catchUp } } = this.#context
+    const { clock, coherence: { catchUp } } = this.#context
     const { name, encoder, history, settings } = this.#group
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const check = this.#receiver.checks.get(id)
-      if (check === undefined || !view.isOpen) return
+      if (check === undefined) return
       catchUp.onTakeOver()
       const request = check.begin()
       const askedAt = clock.now()

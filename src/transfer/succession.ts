@@ -26,7 +26,7 @@ export interface SuccessionInit {
   /** This node may take another member's position, since the user gave it no name. */
   isFlexible: boolean
   view: View
-  network: Pick<Network, 'peer'>
+  network: Network
   /** Resolves when the other members know that this node has a position. */
   take: (position: RingPosition) => Promise<void>
   clock: Clock

@@ -99,7 +99,7 @@ export class Transfers {
 
   stop (): void {
     this.#timers.clear()
-    for (const id of [...this.#receiver.checks.keys()]) this.onGone(id)
+    for (const id of this.#receiver.checks.keys()) this.onGone(id)
     this.#replication.stop()
     this.handOver.stop()
   }
@@ -143,8 +143,7 @@ export class Transfers {
   /** See {@link RingHistory.ownedLately}. A group that was closed has no history, and may have owned any key. */
   ownedLately (keys: readonly string[], group: string): boolean {
     const now = this.#context.clock.now()
-    if (now - this.#changedAt >= LEASE) return false
-    return !this.#cacheGroups.has(group) || this.group(group)?.history.ownedLately(keys, now) !== false
+    return now - this.#changedAt < LEASE && this.group(group)?.history.ownedLately(keys, now) !== false
   }
 
   /** Resolves when the members have said which values they hold for this node, or after SETTLE_PATIENCE. */
