@@ -2,22 +2,6 @@
 
 import { MAX_PACKED_BYTES } from '../../util/constants.js'
 
-/** Up to this length, a loop writes a text faster than a call into Node does. */
-const MAX_LOOPED = 32
-const ASCII_END = 128
-
-/** Writes a text as UTF-8. The buffer must have space for it. @returns its length in bytes */
-function writeText (buffer: Buffer, text: string, at: number): number {
-  const { length } = text
-  if (length > MAX_LOOPED) return buffer.write(text, at)
-  for (let i = 0; i < length; i++) {
-    const letter = text.charCodeAt(i)
-    if (letter >= ASCII_END) return buffer.write(text, at)
-    buffer[at + i] = letter
-  }
-  return length
-}
-
 const FIRST_BYTES = 128
 
 export class FieldWriter {
@@ -63,7 +47,7 @@ export class FieldWriter {
   /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
   shortText (text: string): this {
     this.#reserve(1 + text.length * 3)
-    const bytes = writeText(this.#buffer, text, this.#end + 1)
+    const bytes = this.#buffer.write(text, this.#end + 1)
     this.#end = this.#buffer.writeUInt8(bytes, this.#end) + bytes
     return this
   }
@@ -71,7 +55,7 @@ export class FieldWriter {
   /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
   text (text: string): this {
     this.#reserve(2 + text.length * 3)
-    const bytes = writeText(this.#buffer, text, this.#end + 2)
+    const bytes = this.#buffer.write(text, this.#end + 2)
     this.#end = this.#buffer.writeUInt16BE(bytes, this.#end) + bytes
     return this
   }
