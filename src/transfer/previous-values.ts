@@ -261,7 +261,7 @@ export class PreviousValues {
       const check = this.#receiver.checks.get(id)
       if (check === undefined || !this.#mayAsk(id)) return
       // as for any local copy, the owner notifies this member of the removals that it hears of later
-      const request = { tickets: [], position: log.position }
+      const request = { unconfirmed: new Map(), position: log.position }
       const [ring, lapses] = [history.current, fence.lapses]
       const values = await this.#get(id, wanted, 'second', 'briefly')
       if (lapses !== fence.lapses || !history.current.keepsKeys(id, ring)) return

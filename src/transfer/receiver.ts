@@ -38,8 +38,9 @@ export class Receiver {
     const check = this.checks.get(from)
     if (check === undefined) throw new Error(`${from} is no member`)
     const request = check.begin()
-    const pulled = await this.#context.network.peer(from).call(PULL, { id, group, mark, tickets: request.tickets })
-    return { ...pulled, request, heard: [...check.confirm(request, pulled.unheard), ...pulled.inProgress] }
+    const tickets = [...request.unconfirmed.keys()]
+    const pulled = await this.#context.network.peer(from).call(PULL, { id, group, mark, tickets })
+    return { ...pulled, request, heard: [...check.confirm(tickets, pulled.unheard), ...pulled.inProgress] }
   }
 
   /** Answers an OFFER. @throws GroupNotFoundError */

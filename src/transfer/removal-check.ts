@@ -17,8 +17,11 @@ import type { Clock } from '../util/clock.js'
 /** @param movedAt - when the sender stopped owning the value, at the earliest */
 export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }, movedAt: number) => boolean
 
-/** What was unconfirmed at the moment when values were requested. */
-export interface Request { readonly tickets: readonly Ticket[], readonly position: number }
+/**
+ * What was unconfirmed at the moment when values were requested. Requests share the map: under steady writes it has
+ * thousands of tickets until the first answer, and every get after a change of the ring makes a request.
+ */
+export interface Request { readonly unconfirmed: ReadonlyMap<Ticket, number>, readonly position: number }
 
 /** Checks the values of one sender. */
 export class RemovalCheck {
@@ -27,7 +30,7 @@ export class RemovalCheck {
   /** The sender has caught up with this member on the removals before it joined, and they are not compared. */
   readonly #joinedAt: number
   /** When each unconfirmed removal was copied from the log, the oldest first. */
-  readonly #unconfirmed = new Map<Ticket, number>()
+  #unconfirmed = new Map<Ticket, number>()
   #position = 0
 
   constructor (log: RemovalLog, clock: Clock) {
@@ -40,18 +43,22 @@ export class RemovalCheck {
   begin (): Request {
     const now = this.#clock.now()
     const since = this.#since()
-    for (const [ticket, at] of this.#unconfirmed) if (at < since) this.#unconfirmed.delete(ticket)
-    for (const ticket of this.#log.ticketsSince(since, this.#position)) this.#unconfirmed.set(ticket, now)
+    const unconfirmed = this.#unconfirmed
+    for (const [ticket, at] of unconfirmed) {
+      if (at >= since) break
+      unconfirmed.delete(ticket)
+    }
+    for (const ticket of this.#log.ticketsSince(since, this.#position)) unconfirmed.set(ticket, now)
     this.#position = this.#log.position
-    return { tickets: [...this.#unconfirmed.keys()], position: this.#position }
+    return { unconfirmed, position: this.#position }
   }
 
-  /** Records the sender's answer. @returns the removals of the request that it has heard of */
-  confirm ({ tickets }: Request, unheard: readonly Ticket[]): Ticket[] {
-    const lacking = new Set(unheard)
-    const heard = tickets.filter(ticket => !lacking.has(ticket))
-    for (const ticket of heard) this.#unconfirmed.delete(ticket)
-    return heard
+  /** Records the sender's answer, for later requests only. @returns the `tickets` that it has heard of */
+  confirm (tickets: readonly Ticket[], unheard: readonly Ticket[]): Ticket[] {
+    const heard = new Set(tickets)
+    for (const ticket of unheard) heard.delete(ticket)
+    this.#unconfirmed = new Map([...this.#unconfirmed].filter(([ticket]) => !heard.has(ticket)))
+    return [...heard]
   }
 
   /**
@@ -60,12 +67,14 @@ export class RemovalCheck {
    * @param heard - further removals that the sender had heard of when it read the values
    * @returns undefined = all values are current
    */
-  of (request: Request, group: string, heard: readonly Ticket[] = []): IsCurrent | undefined {
-    const doubts = new Set([...request.tickets, ...this.#log.ticketsSince(this.#since(), request.position)])
-    for (const ticket of heard) doubts.delete(ticket)
-    if (doubts.size === 0 && this.isPossible()) return undefined
-    const confirmed = { has: (ticket: Ticket) => !doubts.has(ticket) }
-    return ({ key, tags }, movedAt) => this.#log.isCurrent(group, key, tags, this.#since(movedAt), confirmed)
+  of ({ unconfirmed, position }: Request, group: string, heard?: readonly Ticket[]): IsCurrent | undefined {
+    const later = new Set(this.#log.ticketsSince(this.#since(), position))
+    const named = new Set(heard)
+    const has = (ticket: Ticket): boolean => named.has(ticket) || !(later.has(ticket) || unconfirmed.has(ticket))
+    if (unconfirmed.size <= named.size && [...later, ...unconfirmed.keys()].every(has) && this.isPossible()) {
+      return undefined
+    }
+    return ({ key, tags }, movedAt) => this.#log.isCurrent(group, key, tags, this.#since(movedAt), { has })
   }
 
   /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */

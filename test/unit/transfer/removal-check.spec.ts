@@ -20,10 +20,10 @@ describe('the check of values from another member', () => {
     remove(1, 'a')
     remove(2, 'b')
     const first = check.begin()
-    expect(refused(check.of(first, 'g', check.confirm(first, [2])))).to.deep.equal(['b'])
+    expect(refused(check.of(first, 'g', check.confirm([1, 2], [2])))).to.deep.equal(['b'])
     const second = check.begin()
-    expect(second.tickets).to.deep.equal([2])
-    expect(check.of(second, 'g', check.confirm(second, []))).to.equal(undefined)
+    expect([...second.unconfirmed.keys()]).to.deep.equal([2])
+    expect(check.of(second, 'g', check.confirm([2], []))).to.equal(undefined)
   })
 
   it('refuses a value that was removed after the request, unless the sender names that removal', () => {
@@ -36,7 +36,8 @@ describe('the check of values from another member', () => {
   it('does not apply a confirmation to values that were requested before it', () => {
     remove(1, 'a')
     const request = check.begin()
-    check.confirm(check.begin(), [])
+    check.begin()
+    check.confirm([1], [])
     expect(refused(check.of(request, 'g'))).to.deep.equal(['a'])
   })
 
