@@ -81,9 +81,9 @@ describe('a member without a name', () => {
     // opened after the death, so it knows of that member from events alone
     const { url } = await openAt(a, {})
     const look = await pageData(url, ({ members }) => members.length === 3)
-    expect(look.members.map(({ name }) => name)).to.have.members([a, b, c].map(({ displayName }) => displayName))
+    expect(look.members.map(({ displayName }) => displayName)).to.have.members([a, b, c].map(({ displayName }) => displayName))
     expect(look.whole.verdict.reasons.join()).to.include(`${c.displayName} died`)
-    expect(JSON.stringify([look.name, look.whole])).to.not.match(PEER_ID)
+    expect(JSON.stringify([look.displayName, look.whole])).to.not.match(PEER_ID)
     const query = new URLSearchParams({ name: c.displayName, id: c.peerId.toString() })
     await fetch(`${url}/v1/members?${query.toString()}`, { method: 'DELETE' })
     const after = await pageData(url, ({ members }) => members.length === 2)

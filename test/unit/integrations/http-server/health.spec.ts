@@ -62,7 +62,7 @@ describe('what stands out in a cluster', () => {
   })
 
   it('makes the verdict, the worst first, and no more of it than somebody reads', () => {
-    const members = others.map(({ name, state }) => ({ name, state, findings: [{ level: 'warn' as const, text: 'sees 2 of 3 members' }] }))
+    const members = others.map(({ name, state }) => ({ displayName: name, state, findings: [{ level: 'warn' as const, text: 'sees 2 of 3 members' }] }))
     const { level, title, reasons, story } = verdict({ members, missing: ['m2', 'm5'], groups: [{ findings: [{ level: 'bad', text: 'no value of users can be loaded' }] }] })
     expect([level, title]).to.deep.equal(['bad', 'The cache needs attention'])
     expect(reasons).to.deep.equal(['no value of users can be loaded', 'm2 and m5 died and are not back: 3 of 5 members are up', 'a sees 2 of 3 members (2 others too)'])
