@@ -8,13 +8,13 @@ import { until } from '../support/until.js'
 import type { GroupcacheService } from '../../src/api/groupcache-service.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 
-afterEach(async () => {
-  await closeServers()
-  await stopClusters()
-  await stopNodes()
-})
-
 describe('the cluster monitor of an HTTP server', () => {
+  afterEach(async () => {
+    await closeServers()
+    await stopClusters()
+    await stopNodes()
+  })
+
   it('reports the name and the display name of a member that was given no name', async () => {
     const cache = await startNode()
     const watched = events(`${(await openAt(cache, {})).url}/v1/cluster`)
