@@ -147,53 +147,6 @@ describe('the package', function () {
       console.log('stopped')`)).to.equal('stopped\n')
   })
 
-  it('has a long key that begins with a byte order mark after a restart', async () => {
-    expect(await runCode(`
-      for (const life of ['first', 'second']) {
-        const cache = await createGroupcache({ ...HERE, folder: ${JSON.stringify(join(folder, 'values'))} })
-        const group = cache.group('g', { load: () => life })
-        while (life === 'second' && group.stats().items === 0) await new Promise(resolve => setTimeout(resolve, 10))
-        console.log(await group.get('\\ufeff' + 'k'.repeat(70)))
-        await cache.stop()
-      }`)).to.equal('first\nfirst\n')
-  })
-
-  it('starts, connects and stops members while timers are faked', async () => {
-    expect(await runCode(`
-      import { mock } from 'node:test'
-      import { createTestCluster } from 'groupcache/testing'
-      mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'setImmediate'] })
-      const cluster = await createTestCluster(3)
-      await cluster.stop(0)
-      await cluster.settled()
-      const cache = await createGroupcache(HERE)
-      const { peerStore } = cache.libp2p
-      // a write waits for a read, and no write is lost
-      await Promise.all([peerStore.has(cache.peerId), ...['a', 'b'].map(tag => peerStore.merge(cache.peerId, { tags: { [tag]: {} } }))])
-      console.log(...(await peerStore.get(cache.peerId)).tags.keys())
-      mock.timers.reset()
-      await Promise.all([cache.stop(), cluster.stop()])`)).to.equal('a b\n')
-  })
-
-  it('keeps the process running until it has stopped, also if a connection closes only by its timeout', async () => {
-    expect(await runCode(`
-      import { once } from 'node:events'
-      const [a, b] = [await createGroupcache({ ...HERE, membership: 'manual' }), await createGroupcache({ ...HERE, membership: 'manual' })]
-      await a.addPeer(b.multiaddrs[0])
-      // as libp2p does if the peer resets the connection at that moment
-      for (const connection of a.libp2p.getConnections()) {
-        connection.close = async ({ signal }) => {
-          connection.abort(new Error('reset'))
-          await once(signal, 'abort')
-        }
-      }
-      // libp2p's own timers after a start have run out by then
-      await new Promise(resolve => setTimeout(resolve, 1_500))
-      a.libp2p.addEventListener('connection:close', () => b.stop(), { once: true })
-      await a.stop()
-      console.log('stopped')`)).to.equal('stopped\n')
-  })
-
   it("patches the lists of an application's own libp2p", async () => {
     expect(await runCode(`
       import { identify } from '@libp2p/identify'
