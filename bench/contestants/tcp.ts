@@ -9,7 +9,7 @@ import { withServer } from './server-process.js'
 import { frameReader, frameWriter } from './tcp-frames.js'
 import type { Contestant, Work } from './contestant.js'
 
-/** As in src/rpc/requester.ts. */
+/** Half of the open requests are sent before the tick ends, so that both ends have work, but never fewer than this. */
 const MIN_HALF = 8
 
 interface Pending { resolve: (value: Buffer) => void, reject: (err: Error) => void }

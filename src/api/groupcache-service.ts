@@ -62,7 +62,7 @@ const MAX_NETWORK_WARNINGS = 16
  * Milliseconds for which a stopping node keeps the process running. To close a connection that the peer has just reset,
  * libp2p waits for a timeout of 500 ms, whose timer does not do that: the process would end before `stop()` resolves.
  */
-const CLOSING_TIME = 1_000
+const STOP_HOLD = 1_000
 
 /** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
@@ -86,7 +86,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #sources: Sources
   #stopBy = -Infinity
   #noOwnersTimer: Timer | undefined
-  #closingTimer: Timer | undefined
+  #holdTimer: Timer | undefined
   /** How many callers wait in {@link ready} or {@link removeByTag}. */
   #waiting = 0
   #isLeaving = false
@@ -375,13 +375,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   stop (): Promise<void> {
-    systemClock.clearTimeout(this.#closingTimer)
-    this.#closingTimer = setRealTimeout(() => {}, CLOSING_TIME)
+    systemClock.clearTimeout(this.#holdTimer)
+    this.#holdTimer = setRealTimeout(() => {}, STOP_HOLD)
     return this.#lifecycle.stop()
   }
 
   afterStop (): void {
-    systemClock.clearTimeout(this.#closingTimer)
+    systemClock.clearTimeout(this.#holdTimer)
   }
 
   async #listen (): Promise<void> {
