@@ -1,4 +1,4 @@
-// The raw TCP contestant: frames with a length and an id, batched as groupcache does, and answers matched by id.
+// The raw TCP contestant: frames with a length and an id, sent in batches, and answers matched by id.
 // It has no encryption, routing or cache, so it shows the upper limit for Node.js.
 
 import { once } from 'node:events'
@@ -34,7 +34,6 @@ export function openTcp ({ keys, size }: Work): Promise<Contestant> {
     const get = (key: string): Promise<Buffer> => new Promise((resolve, reject) => {
       const id = ++lastId
       pending.set(id, { resolve, reject })
-      // as in groupcache, half of the open requests are sent before the tick ends
       write(id, Buffer.from(key), Math.max(MIN_HALF, pending.size / 2))
     })
     return {
