@@ -73,12 +73,12 @@ describe('a process without the loader of a group that others load', () => {
   it('owns them as soon as it has a loader, too', async () => {
     await using cluster = await createTestCluster(3)
     const { web, worker, ids } = members(cluster)
-    await until(() => ids.every(id => worker.owner(id).name !== 'n2'))
+    const key = cluster.keyOwnedBy(2)
+    await until(() => [...web, worker].every(users => ids.every(id => users.owner(id).name !== 'n2')))
     cluster.nodes[2]?.group<User>('users', { replace: true, ttl: 3_600_000, load: async id => ({ id, by: 2 }) })
-    // until the others have heard of its loader, they load its keys
-    let nth = 0
-    await until(async () => (await web[0]?.get(cluster.keyOwnedBy(2, nth++)))?.by === 2)
-    expect(web[0]?.owner(cluster.keyOwnedBy(2)).name).to.equal('n2')
+    // each member hears of the loader in its own time, and until then it takes another member for the owner
+    await until(() => [...web, worker].every(users => users.owner(key).name === 'n2'))
+    expect(await web[0]?.get(key)).to.deep.equal({ id: key, by: 2 })
   })
 
   it('owns its share of a group that nobody loads', async () => {
