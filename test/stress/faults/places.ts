@@ -20,6 +20,7 @@ export interface Place extends Fault {
   start: number
   end: number
   replacement: string
+  isStatement: boolean
 }
 
 type Found = [kind: string, replacement: string]
@@ -91,7 +92,7 @@ export function placesIn (file: string, content: string): Place[] {
       const name = [kind, owner, text].join('\n')
       const nth = counts.get(name) ?? 0
       counts.set(name, nth + 1)
-      places.push({ kind, owner, text, nth, file, line: source.getLineAndCharacterOfPosition(start).line + 1, start, end: node.getEnd(), replacement })
+      places.push({ kind, owner, text, nth, file, line: source.getLineAndCharacterOfPosition(start).line + 1, start, end: node.getEnd(), replacement, isStatement: ts.isStatement(node) })
     }
     ts.forEachChild(node, visit)
   }
@@ -107,4 +108,16 @@ export function findAgain (fault: Fault, places: readonly Place[]): Place | unde
   const sameMember = alike.filter(({ owner }) => owner.split('.').at(-1) === member)
   return same.find(({ file, nth }) => file === fault.file && nth === fault.nth) ?? same.find(({ nth }) => nth === fault.nth) ??
     sameMember[0] ?? (alike.length === 1 ? alike[0] : undefined)
+}
+
+/** Returns a source file with a call of `faultProbe(number)` in front of each of the numbered places. */
+export function withProbes (content: string, places: ReadonlyArray<[number: number, place: Place]>): string {
+  const insertions = places.flatMap(([number, { start, end, isStatement }]) => [
+    // where places begin together, the outer one opens first; where they end together, it closes last
+    { at: start, order: -end - Number(isStatement) / 2, text: isStatement ? `{ globalThis.faultProbe?.(${number}); ` : `(globalThis.faultProbe?.(${number}), ` },
+    { at: end, order: -start + Number(isStatement) / 2, text: isStatement ? ' }' : ')' }
+  ])
+  return insertions
+    .sort((a, b) => b.at - a.at || b.order - a.order)
+    .reduce((text, each) => text.slice(0, each.at) + each.text + text.slice(each.at), content)
 }

@@ -1,4 +1,4 @@
-// Puts one small fault at a time into a copy of src/ and runs the specs that should find it.
+// Puts one small fault at a time into a copy of src/ and runs the tests that should find it.
 // npm run faults -- --seed 1 --count 150             writes faults.json, and what was found of each folder
 // npm run faults -- --again faults.json --out b.json the same faults once more, in today's code, wherever it has moved to
 
@@ -10,10 +10,11 @@ import { parseArgs } from 'node:util'
 import { transformSync } from 'esbuild'
 import { seeded } from '../../support/seeds.js'
 import { choose, folderOf } from './choose.js'
-import { findAgain, placesIn } from './places.js'
-import { findFailure, specsOf } from './trial.js'
+import { findAgain, placesIn, withProbes } from './places.js'
+import { findFailure, findReach, specsOf } from './trial.js'
 import type { Source } from './choose.js'
 import type { Fault, Place } from './places.js'
+import type { TestId } from './reach.js'
 
 const USAGE = `npm run faults -- [options]
   --seed N        which faults (1)
@@ -32,6 +33,8 @@ interface Tried extends Fault {
 
 interface Batch { specs: string[], env: Record<string, string> }
 
+const [UNIT_ENV, GUARANTEES_ENV, WIDER_ENV] = [{ SEED: '4' }, {}, { SEEDS: '60' }]
+
 /** Specs beside test/unit/FOLDER that cover a folder and take seconds. */
 const WIDER: Record<string, RegExp> = {
   store: /^simulation\/coherence\./,
@@ -41,12 +44,12 @@ const WIDER: Record<string, RegExp> = {
   'cluster/membership': /^simulation\/membership\./,
   observability: /^cluster\/metrics\./,
   'integrations/opentelemetry': /^cluster\/traces\./,
+  'integrations/keyv': /^cluster\/keyv/,
+  'integrations/next': /^cluster\/next/,
   'integrations/http-server': /^cluster\/http-server/,
   'integrations/testing': /^cluster\/testing\./
 }
 const MEMBERS = /^cluster\/(guarantees|lifecycle|secret|bad-input)\./
-/** Folders that the specs in test/guarantees/ do not run. */
-const BESIDE_GUARANTEES = /^(cluster\/discovery|integrations\/(?!testing))/
 
 const { values } = parseArgs({
   options: {
@@ -83,26 +86,44 @@ function batchesOf (copy: string, { file }: Place): Batch[] {
   const near = all.filter(spec => readFileSync(join(copy, spec), 'utf8').includes(`src/${file.replace(/\.ts$/, '.js')}`))
   const own = specsOf(copy, folder === '.' ? /^unit\/[^/]+$/ : new RegExp(`^unit/${folder}/`))
   return [
-    { specs: near, env: { SEED: '4' } },
-    { specs: own.filter(spec => !near.includes(spec)), env: { SEED: '4' } },
-    { specs: BESIDE_GUARANTEES.test(folder) ? [] : specsOf(copy, /^guarantees\//), env: {} },
-    { specs: specsOf(copy, WIDER[folder] ?? MEMBERS), env: { SEEDS: '60' } }
-  ].filter(({ specs }) => specs.length > 0)
+    { specs: near, env: UNIT_ENV },
+    { specs: own.filter(spec => !near.includes(spec)), env: UNIT_ENV },
+    { specs: specsOf(copy, /^guarantees\//), env: GUARANTEES_ENV },
+    { specs: specsOf(copy, WIDER[folder] ?? MEMBERS), env: WIDER_ENV }
+  ]
 }
 
-async function attempt (copy: string, place: Place, content: string): Promise<Pick<Tried, 'result' | 'by'>> {
+/** Runs the specs of all batches once, without a fault, and returns for each place the tests that reach it. */
+async function testsReaching (copy: string, sources: readonly Source[], places: readonly Place[]): Promise<Map<Place, TestId[]>> {
+  for (const { file, content } of sources) {
+    compile(copy, join('src', file), withProbes(content, [...places.entries()].filter(([, place]) => place.file === file)))
+  }
+  const batches = places.flatMap(place => batchesOf(copy, place))
+  const tests = new Map(places.map(place => [place, [] as TestId[]]))
+  for (const env of [UNIT_ENV, GUARANTEES_ENV, WIDER_ENV]) {
+    const specs = new Set(batches.filter(batch => batch.env === env).flatMap(({ specs }) => specs))
+    const reach = specs.size === 0 ? {} : await findReach(copy, [...specs].sort(), env)
+    for (const [probe, place] of places.entries()) tests.get(place)?.push(...reach[probe] ?? [])
+  }
+  for (const { file, content } of sources) compile(copy, join('src', file), content)
+  return tests
+}
+
+async function attempt (copy: string, place: Place, content: string, reaching: readonly TestId[]): Promise<Pick<Tried, 'result' | 'by'>> {
   const file = join('src', place.file)
   const faulty = content.slice(0, place.start) + place.replacement + content.slice(place.end)
   let shaky: string | undefined
   for (const { specs, env } of batchesOf(copy, place)) {
+    const tests = reaching.filter(([spec]) => specs.includes(spec))
+    if (tests.length === 0) continue
     compile(copy, file, faulty)
-    const failure = await findFailure(copy, specs, env)
+    const failure = await findFailure(copy, tests, env)
     if (failure === undefined) continue
     const { file: spec, title, isLate } = failure
-    const [own, only] = spec === '' ? [specs] : [[spec], title]
+    const [own, only] = spec === '' ? [tests] : [tests.filter(([each]) => each === spec), title]
     const isAgain = !isLate || await findFailure(copy, own, env, only) !== undefined
     compile(copy, file, content)
-    const name = `${own.join()} ${title}`
+    const name = `${only === undefined ? own.join() : spec} ${title}`
     if (isAgain && !passes.has(name)) passes.set(name, await findFailure(copy, own, env, only) === undefined)
     if (isAgain && passes.get(name) === true) return { result: 'found', by: title }
     shaky = title
@@ -150,6 +171,7 @@ async function main (): Promise<void> {
     ? choose(sources, Number(values.count), seeded(Number(values.seed)))
     : (JSON.parse(readFileSync(values.again, 'utf8')) as { faults: Fault[] }).faults
   const tried = triedBefore(commit, wanted)
+  const reaching = await testsReaching(copy, sources, wanted.slice(tried.length).flatMap(fault => findAgain(fault, places) ?? []))
   for (const [i, fault] of wanted.entries()) {
     if (i < tried.length) continue
     const begin = performance.now()
@@ -157,7 +179,7 @@ async function main (): Promise<void> {
     let outcome: Pick<Tried, 'result' | 'by'> = { result: 'gone' }
     if (place !== undefined) {
       const { content } = sources.find(({ file }) => file === place.file) as Source
-      outcome = await attempt(copy, place, content)
+      outcome = await attempt(copy, place, content, reaching.get(place) ?? [])
       compile(copy, join('src', place.file), content)
     }
     const { kind, owner, text, nth, file, line } = place ?? fault

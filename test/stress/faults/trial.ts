@@ -3,8 +3,9 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
+import type { Reach, TestId } from './reach.js'
 
 /** A test that failed; without a file when the specs did not even run, or did not end. */
 export interface Failure {
@@ -26,12 +27,25 @@ export function specsOf (copy: string, pattern: RegExp): string[] {
   return files.filter(file => file.endsWith('.spec.js') && pattern.test(file)).sort().map(file => join('test', file))
 }
 
-/** Runs specs until one fails. @param only - the full title of the only test that is to run */
-export async function findFailure (copy: string, specs: readonly string[], env: Record<string, string>, only?: string): Promise<Failure | undefined> {
+/** Runs all tests of the specs, which have to pass, and returns which of them reach which probe. */
+export async function findReach (copy: string, specs: readonly string[], env: Record<string, string>): Promise<Reach> {
+  const failure = await run(copy, specs, env, MOST_TIME / 1_000)
+  if (failure !== undefined) throw new Error(`expected the specs to pass without a fault, but this failed: ${failure.title}`)
+  return JSON.parse(readFileSync(join(copy, 'reach.json'), 'utf8')) as Reach
+}
+
+/** Runs tests until one fails. @param only - the full title of the only one of them that is to run */
+export function findFailure (copy: string, tests: readonly TestId[], env: Record<string, string>, only?: string): Promise<Failure | undefined> {
+  writeFileSync(join(copy, 'only.json'), JSON.stringify(tests))
+  const specs = new Set(tests.map(([spec]) => spec))
+  return run(copy, [...only === undefined ? [] : ['--fgrep', only], ...specs], { ...env, ONLY_TESTS: 'only.json' }, MOST_WORK)
+}
+
+async function run (copy: string, args: readonly string[], env: Record<string, string>, seconds: number): Promise<Failure | undefined> {
   const report = join(copy, 'report.json')
   rmSync(report, { force: true })
-  const mocha = ['node_modules/mocha/bin/mocha.js', '--no-config', '--exit', '--bail', '--timeout', '120000', '--reporter', 'json', '--reporter-option', `output=${report}`, ...only === undefined ? [] : ['--fgrep', only], ...specs]
-  const child = spawn('unshare', [...NAMESPACE, 'sh', '-c', `ulimit -t ${MOST_WORK} && ip link set lo up && exec "$@"`, 'sh', process.execPath, ...mocha], {
+  const mocha = ['node_modules/mocha/bin/mocha.js', '--no-config', '--exit', '--bail', '--timeout', '120000', '--require', './test/stress/faults/reach.js', '--reporter', 'json', '--reporter-option', `output=${report}`, ...args]
+  const child = spawn('unshare', [...NAMESPACE, 'sh', '-c', `ulimit -t ${seconds} && ip link set lo up && exec "$@"`, 'sh', process.execPath, '--max-semi-space-size=32', '--single-threaded-gc', ...mocha], {
     cwd: copy,
     detached: true,
     stdio: 'ignore',
