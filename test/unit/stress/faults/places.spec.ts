@@ -1,6 +1,7 @@
+import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
 import { choose, quotas } from '../../../stress/faults/choose.js'
-import { findAgain, placesIn } from '../../../stress/faults/places.js'
+import { findAgain, placesIn, withProbes } from '../../../stress/faults/places.js'
 import { seeded } from '../../../support/seeds.js'
 import type { Source } from '../../../stress/faults/choose.js'
 
@@ -32,6 +33,21 @@ describe('faults that are put into code', () => {
     ])
     const [first] = source.places
     expect(first === undefined ? '' : put(source, first.start, first.replacement, first.end)).to.equal(CODE.replace('this.size >= MOST', '(this.size > MOST)'))
+  })
+
+  it('get probes that report when they are reached, and change no result, even where places begin or end together', () => {
+    const code = 'const seen = []\nif (a > 0 && b > 0) seen.push(a + b)\nelse return\na > 1 && seen.push(0)\nreturn a - b'
+    const places = placesIn('nested.ts', code)
+    const run = (a: number, b: number): unknown => {
+      const reached: string[] = []
+      const faultProbe = (number: number): unknown => reached.push(places[number]?.text as string)
+      return [runInNewContext(`(() => { ${withProbes(code, [...places.entries()])} })()`, { a, b, faultProbe }), reached]
+    }
+    expect(run(0, 1)).to.deep.equal([undefined, ['a > 0 && b > 0', 'a > 0', 'return']])
+    expect(run(3, 1)).to.deep.equal([2, [
+      'a > 0 && b > 0', 'a > 0', 'b > 0', 'seen.push(a + b)', 'a + b',
+      'a > 1 && seen.push(0)', 'a > 1 && seen.push(0)', 'a > 1', 'return a - b', 'a - b'
+    ]])
   })
 
   it('are found again when their file has moved and other code came before them', () => {
