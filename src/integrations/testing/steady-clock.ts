@@ -4,31 +4,25 @@
 
 import { systemClock, type Clock, type Timer } from '../../util/clock.js'
 
-/** Milliseconds between two readings of the real clock. */
+/** Milliseconds between two checks that the event loop turns. */
 const INTERVAL = 20
-/** The most milliseconds that count between two readings. */
+/** The most milliseconds that count between two checks, however often the clock is read meanwhile. */
 const MAX_STEP = 100
 
-/** Real time, minus the time in which the process stalled. */
+/** Real time, minus the time in which the event loop stalled. */
 export class SteadyClock implements Clock {
   readonly #real: Clock
-  #lastRead: number
+  /** The time by this clock at which it stops, unless a check comes first. */
+  #until = Infinity
   #lost = 0
 
-  /** Starts a timer that reads the real clock for as long as the process runs. */
+  /** Starts a timer that checks the event loop for as long as the process runs. */
   constructor (real: Clock) {
     this.#real = real
-    this.#lastRead = real.now()
     this.#poll()
   }
 
-  readonly now = (): number => {
-    const time = this.#real.now()
-    const passed = time - this.#lastRead
-    if (passed > MAX_STEP) this.#lost += passed - MAX_STEP
-    this.#lastRead = time
-    return time - this.#lost
-  }
+  readonly now = (): number => Math.min(this.#real.now() - this.#lost, this.#until)
 
   readonly setTimeout = (task: () => void, ms: number): Timer => {
     const due = this.now() + ms
@@ -48,7 +42,9 @@ export class SteadyClock implements Clock {
   }
 
   readonly #poll = (): void => {
-    this.now()
+    const time = this.#real.now()
+    this.#lost = Math.max(this.#lost, time - this.#until)
+    this.#until = time - this.#lost + MAX_STEP
     this.#real.setTimeout(this.#poll, INTERVAL)
   }
 }
