@@ -129,11 +129,13 @@ export class GroupHandle<V> implements Group<V> {
 
   async has (key: string): Promise<boolean> {
     checkKey(key)
-    this.#group.checkOpen()
-    const known = await ageOf(this.#group, key)
+    const group = this.#group
+    group.checkOpen()
+    const known = await ageOf(group, key)
     if (known !== undefined && known.ttl > 0) return true
-    // the owner may not report a value that exists while the ring changes. But a get would run the loader, if any
-    return !this.#group.isLoaded(key) && await this.get(key) !== undefined
+    // the owner may not report a value that exists while the ring changes. But a get would run a loader, even one whose
+    // announcement has not arrived yet
+    return !group.hasLoader && group.ring.mayLoad().length === 0 && await this.get(key) !== undefined
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {

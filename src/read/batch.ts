@@ -144,7 +144,7 @@ export class Batch<V> {
     for (const index of missing) {
       const key = this.#keys[index] as string
       // if no member loads the group, a get waits for no load and cannot close a cycle
-      const isNested = load !== undefined && group.isLoaded(key)
+      const isNested = load !== undefined && (group.hasLoader || group.ring.loadedUnder(key) !== undefined)
       try {
         if (gets.waiting >= MAX_WAITING_GETS) {
           throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)

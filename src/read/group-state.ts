@@ -112,11 +112,6 @@ export class GroupState<V> {
     return this.settings.load !== undefined || this.settings.loadMany !== undefined
   }
 
-  /** Whether this member or another one has a loader that a get of `key` may wait for. */
-  isLoaded (key: string): boolean {
-    return this.hasLoader || this.ring.loadedUnder(key) !== undefined
-  }
-
   /** Whether a value may be answered after its ttl. */
   get mayAnswerStale (): boolean {
     return this.settings.staleWhileRevalidate !== 0 || this.settings.staleIfError !== 0

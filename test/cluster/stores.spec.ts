@@ -108,19 +108,6 @@ describe('stores, and members that only ask', () => {
     }
   })
 
-  it('run no loader when a member without one asks whether a key is there', async () => {
-    const name = `g${++names}`
-    const loading = cluster.nodes[2]?.group<string>(name, { ttl: 600_000, load: key => { loads.push(key); return key } }) as Group<string>
-    const worker = cluster.nodes[3]?.group<string>(name) as Group<string>
-    await until(async () => {
-      await worker.set('set', 'by the worker')
-      return (await worker.getEntry('set')).ttl !== undefined
-    }, { what: 'the worker knows the settings of the member that loads' })
-    await loading.get('there')
-    expect([await worker.has('there'), await worker.has('missing')]).to.deep.equal([true, false])
-    expect(loads).to.deep.equal(['there'])
-  })
-
   it('tell whoever asks why a load failed', async () => {
     const [first] = create({ load: async () => { throw Object.assign(new Error('no such user'), { code: 'ENOUSER' }) } }) as [Group<string>]
     const failure = await first.get('k').then(() => undefined, (err: Error) => err)

@@ -12,6 +12,28 @@ const unlessStore = <T>(options: T) => (name: string): T | undefined => name.sta
 describe('a client-only member', () => {
   useVirtualTime()
 
+  describe('that has the only loader', () => {
+    it('does not run it for the has() of a member that has not heard of that loader yet', async () => {
+      const cluster = await startCluster(['store', 'web', 'worker'], byName)
+      const loads: string[] = []
+      const web = cluster.member('web').group('g', { load: key => loads.push(key) })
+      const worker = cluster.member('worker').group('g')
+      expect(await worker.has('missing')).to.equal(false)
+      await web.get('there')
+      expect([await worker.has('there'), await worker.has('missing')]).to.deep.equal([true, false])
+      expect(loads).to.deep.equal(['there'])
+    })
+
+    it("does not run it for the has() of the key's owner", async () => {
+      const cluster = await startCluster(['owner', 'web'], name => name === 'web' ? byName(name) : {})
+      const loads: string[] = []
+      const { owner } = await cluster.group(name => ({ load: name === 'web' ? key => loads.push(key) : undefined }))
+      await owner.get('there')
+      expect([await owner.has('there'), await owner.has('missing')]).to.deep.equal([true, false])
+      expect(loads).to.deep.equal(['there'])
+    })
+  })
+
   describe('that reaches no store', () => {
     it('rejects every removal and set', async () => {
       const { web } = await (await startCluster(['web'], byName)).group()
