@@ -64,12 +64,11 @@ export class ReadFence {
     return this.#reopened.promise
   }
 
-  /** Closes the fence until `work` is done, which must not reject. Resolves as {@link resync} does. */
-  suspendFor (work: () => Promise<unknown>): Promise<void> {
+  /** Closes the fence until `work` is done, which must not reject. */
+  suspendFor (work: () => Promise<unknown>): void {
     // this process may have been frozen, which nothing has noticed yet
     if (!this.isOpen(this.#init.clock.now())) void this.resync()
     void this.#closeFor(work)
-    return this.#reopened.promise
   }
 
   async #closeFor (work: () => Promise<unknown>): Promise<void> {

@@ -62,12 +62,12 @@ export class Resync {
     // a member without a lease has completed no removal without an owner, and may be frozen again already
     if (lacksLease(id)) return
     if (!isClientOnly(id)) {
-      void this.fence.suspendFor(async () => {
+      this.fence.suspendFor(async () => {
         if (!await this.#askReturned(id)) this.#catchUp.dropAll()
       })
     } else if (!this.#catchUp.isUpToDateWith(id)) {
       // it owns no keys: if it cannot be asked, this node drops nothing, as if it were still away
-      void this.fence.suspendFor(() => within(clock, CLIENT_PATIENCE, this.#askReturned(id), () => {}))
+      this.fence.suspendFor(() => within(clock, CLIENT_PATIENCE, this.#askReturned(id), () => {}))
     }
   }
 
@@ -77,7 +77,7 @@ export class Resync {
    * nothing from memory until it knows what it missed.
    */
   onDeclaredDead (): void {
-    if (this.#ports.view.isOpen) void this.fence.suspendFor(() => this.#askAll(id => this.#catchUp.with(id)))
+    if (this.#ports.view.isOpen) this.fence.suspendFor(() => this.#askAll(id => this.#catchUp.with(id)))
   }
 
   /** Catches up after this process was frozen for `elapsed` milliseconds. */

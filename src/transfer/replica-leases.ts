@@ -127,7 +127,7 @@ export class ReplicaLeases {
     )
     if (since === Infinity) return
     const number = ++this.#inquiries
-    void fence.suspendFor(async () => {
+    fence.suspendFor(async () => {
       const { isComplete } = await this.#askAll(clock.now() - since)
       for (const lease of lapsed) lease.isSafe = isComplete
       // if the ring has changed meanwhile, the others are being asked once more

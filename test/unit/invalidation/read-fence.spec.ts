@@ -123,7 +123,10 @@ describe('whether this process may answer from memory:', () => {
   it('one that is asked to wait for something waits for that, and for all such things', async () => {
     const { fence, lapses, mayAnswer } = start()
     const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const waits = [fence.suspendFor(() => first.promise), fence.suspendFor(() => second.promise)]
+    const waits = [first, second].map(({ promise }) => {
+      fence.suspendFor(() => promise)
+      return fence.resync()
+    })
     expect([mayAnswer(), lapses()]).to.deep.equal([false, 2])
     first.resolve()
     await settled()
@@ -138,7 +141,7 @@ describe('whether this process may answer from memory:', () => {
     clock.standStill(60_000)
     const isOpen = fence.resync().then(mayAnswer)
     const other = Promise.withResolvers<void>()
-    void fence.suspendFor(() => other.promise)
+    fence.suspendFor(() => other.promise)
     answer()
     await settled()
     other.resolve()
@@ -158,7 +161,8 @@ describe('whether this process may answer from memory:', () => {
   it('after a freeze that is first noticed when something else has to be asked: all are asked what was missed, too', async () => {
     const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
-    const resynced = fence.suspendFor(async () => {})
+    fence.suspendFor(async () => {})
+    const resynced = fence.resync()
     expect(asked).to.deep.equal([60_000])
     await settled()
     expect(mayAnswer()).to.equal(false)

@@ -89,7 +89,7 @@ export const mutations: readonly Mutation[] = [
     scenario: removals.ownerIsFrozen,
     apply: () => all(
       patch(ReadFence, 'isOpen', () => () => true),
-      patch(ReadFence, 'suspendFor', () => async () => {})
+      patch(ReadFence, 'suspendFor', () => () => {})
     )
   },
   {
