@@ -372,14 +372,14 @@ describe('the clock of members that are all in one process', () => {
     expect(ends[0]).to.be.within(4_999, 5_020)
   })
 
-  it('counts a long turn of the event loop as a stall, even if the members read it all the time', () => {
+  it('slows down in a long turn of the event loop, in which the members read it all the time', () => {
     let time = 0
     const busy = new SteadyClock({ now: () => time, setTimeout: () => ({}), clearTimeout: () => {} })
     const readings = Array.from({ length: 500 }, () => {
       time += 10
       return busy.now()
     })
-    expect([readings[0], readings.at(-1)]).to.deep.equal([10, 100])
+    expect([readings[0], readings.at(-1)]).to.deep.equal([10, 100 + 4_900 / 10])
   })
 })
 

@@ -6,23 +6,32 @@ import { systemClock, type Clock, type Timer } from '../../util/clock.js'
 
 /** Milliseconds between two checks that the event loop turns. */
 const INTERVAL = 20
-/** The most milliseconds that count between two checks, however often the clock is read meanwhile. */
+/** The most milliseconds that count between two readings. After so long without a check, the event loop has stalled. */
 const MAX_STEP = 100
+/** The clock's speed during a stall. It must not stop, because long work reads it to know when to yield. */
+const STALLED_SPEED = 0.1
 
-/** Real time, minus the time in which the event loop stalled. */
+/** Real time, minus most of the time in which the event loop stalled. */
 export class SteadyClock implements Clock {
   readonly #real: Clock
-  /** The time by this clock at which it stops, unless a check comes first. */
-  #until = Infinity
-  #lost = 0
+  #time: number
+  /** The last reading of the real clock. */
+  #lastRead: number
+  #stalledFrom = Infinity
 
   /** Starts a timer that checks the event loop for as long as the process runs. */
   constructor (real: Clock) {
     this.#real = real
+    this.#time = this.#lastRead = real.now()
     this.#poll()
   }
 
-  readonly now = (): number => Math.min(this.#real.now() - this.#lost, this.#until)
+  readonly now = (): number => {
+    const time = this.#real.now()
+    this.#time += Math.min(time - this.#lastRead, MAX_STEP) * (this.#time < this.#stalledFrom ? 1 : STALLED_SPEED)
+    this.#lastRead = time
+    return this.#time
+  }
 
   readonly setTimeout = (task: () => void, ms: number): Timer => {
     const due = this.now() + ms
@@ -42,9 +51,7 @@ export class SteadyClock implements Clock {
   }
 
   readonly #poll = (): void => {
-    const time = this.#real.now()
-    this.#lost = Math.max(this.#lost, time - this.#until)
-    this.#until = time - this.#lost + MAX_STEP
+    this.#stalledFrom = this.now() + MAX_STEP
     this.#real.setTimeout(this.#poll, INTERVAL)
   }
 }
@@ -53,7 +60,5 @@ let steadyClock: SteadyClock | undefined
 
 /** Makes all members of this process use a {@link SteadyClock} from now on. */
 export function steadyTime (): void {
-  if (steadyClock !== undefined) return
-  steadyClock = new SteadyClock({ ...systemClock })
-  Object.assign(systemClock, steadyClock)
+  steadyClock ??= Object.assign(systemClock, new SteadyClock({ ...systemClock }))
 }

@@ -135,8 +135,7 @@ export class TestCluster implements AsyncDisposable {
   async stop (): Promise<void>
   async stop (index?: number): Promise<void> {
     if (index !== undefined) return this.#live('index', index).stop()
-    this.#stopping ??= this.#end()
-    await this.#stopping
+    await (this.#stopping ??= this.#end())
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -289,7 +288,7 @@ export class TestCluster implements AsyncDisposable {
 export async function createTestCluster (n: number, options?: TestClusterOptions): Promise<TestCluster> {
   return outside(() => {
     steadyTime()
-    const cluster = new TestCluster(clusterOptions(options))
-    return cluster.start(numberOption('n', n ?? null, { fallback: 1, min: 1, max: MAX_NODES, integer: true }))
+    return new TestCluster(clusterOptions(options))
+      .start(numberOption('n', n ?? null, { fallback: 1, min: 1, max: MAX_NODES, integer: true }))
   })
 }
