@@ -50,9 +50,10 @@ export class Receiver {
     if (check === undefined) return DEFERRED
     const group = id === 0 ? undefined : groupNamed(name)
     if (id !== 0 && group === undefined) throw new GroupNotFoundError(name)
+    // Replicas are taken whatever `copies` is here. Otherwise: 1. the owner hears of `copies: 2` first; 2. this member
+    // declines its replicas; 3. it hears of the setting too, and nobody offers them again
     const isReplica = role === 'replica'
     if (!isReplica) group?.sources.add(from, clock.now(), true)
-    else if (group?.settings.copies === 1 && !isPredecessor(from)) return DECLINED
     await untilFenceOpen(this.#context)
     // 1. a key is set; 2. this member joins, and takes the new value; 3. another member reports that set as a missed
     // removal, and the value is lost

@@ -278,6 +278,16 @@ describe('hand-over:', () => {
     expect(kept()).to.deep.equal([false, false, false])
   })
 
+  it('a value survives a crash if the holder of its replica heard of `copies: 2` later than its owner', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const key = cluster.key('a')
+    const b = cluster.member('b').group<string>('g')
+    await cluster.member('a').group<string>('g', { copies: 2 }).set(key, 'only here')
+    cluster.member('b').group('g', { copies: 2 })
+    await cluster.kill('a')
+    expect(await b.get(key)).to.equal('only here')
+  })
+
   it('a replica answers for an owner that is silent, whether the successor has it or a member in another zone', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], name => ({ ...MANUAL, zone: name === 'c' ? 'west' : 'east' }))
     const { a, b, c } = await cluster.group({ copies: 2, hot: false })
