@@ -207,18 +207,6 @@ describe('values that callers make', () => {
       expect(await claim.set('again')).to.equal(false)
     })
 
-    it('are the next one\'s to make once a claim is released, or its time is up', async () => {
-      const [first, second, third] = create({ loadTimeout: 100 })
-      const key = cluster.keyOwnedBy(1)
-      const claim = await claimed(first.claim(key))
-      const next = claimed(second.claim(key))
-      claim.release()
-      const late = await next
-      const last = await claimed(third.claim(key))
-      expect(await late.set('too late')).to.equal(false)
-      expect(await last.set('in time')).to.equal(true)
-    })
-
     it('are not kept when a removal crosses them', async () => {
       const [first, second] = create()
       const key = cluster.keyOwnedBy(0)
@@ -375,18 +363,6 @@ describe('values that callers make', () => {
         cluster.clock.advance(30_000)
         await other.remove(key)
         expect(await rejection(group.getOrSet(key, fail))).to.be.instanceOf(LoadError)
-      }
-    })
-
-    it('are shown to a caller who makes them anew, whoever owns their keys', async () => {
-      for (const owner of [0, 1]) {
-        const [group] = create({ ttl: 1_000 })
-        const key = cluster.keyOwnedBy(owner)
-        await group.getOrSet(key, () => 'old')
-        cluster.clock.advance(5_000)
-        let age = 0
-        expect(await group.getOrSet(key, ({ previous }) => { age = previous?.age ?? 0; return `new, was ${previous?.value}` })).to.equal('new, was old')
-        expect(age).to.be.within(5_000, 6_000)
       }
     })
   })

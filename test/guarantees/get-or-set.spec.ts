@@ -3,6 +3,7 @@ import { LoadError } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
+import type { Claim } from '../../src/index.js'
 
 describe('getOrSet', () => {
   useVirtualTime()
@@ -32,6 +33,30 @@ describe('getOrSet', () => {
       expect([await duration(waiting), await waiting]).to.deep.equal([0, 'made'])
     })
   }
+
+  it('passes a claim on to the next caller when it is released, or its time is up', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, b, c } = await cluster.group({ load: undefined, loadTimeout: 1_000 })
+    const key = cluster.key('b')
+    const first = await a.claim(key) as Claim<string>
+    const next = b.claim(key)
+    first.release()
+    expect(await duration(next)).to.equal(0)
+    const last = c.claim(key)
+    expect(await duration(last)).to.be.closeTo(1_000, 1)
+    expect(await (await next as Claim<string>).set('too late')).to.equal(false)
+    expect(await (await last as Claim<string>).set('in time')).to.equal(true)
+  })
+
+  it('shows its closure the expired value and its age, whoever owns the key', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ load: undefined, ttl: 1_000 })
+    for (const key of [cluster.key('a'), cluster.key('b')]) {
+      await a.getOrSet(key, () => 'old')
+      await sleep(5_000)
+      expect(await a.getOrSet(key, ({ previous }) => `was ${previous?.value} for ${previous?.age} ms`)).to.equal('was old for 5000 ms')
+    }
+  })
 
   it('does not wait for its own claim when the answer that granted it is lost with the connection', async () => {
     const cluster = await startCluster(['a', 'b'])
