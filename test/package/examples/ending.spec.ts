@@ -33,6 +33,8 @@ describe('a server of the examples', function () {
         await once(client, 'connect')
         const answer = once(client, 'data')
         client.write('GET /1 HTTP/1.1\r\n')
+        // the server reads connections in their order; one that it has not read yet would be closed as idle
+        await (await fetch(`http://127.0.0.1:${port}/1`)).text()
         const exit = once(server, 'exit')
         server.kill(signal)
         await until(async () => !await isOpen(port), { what: 'the server listens no more', timeout: 60_000 })
