@@ -101,10 +101,16 @@ describe('the layers', () => {
 })
 
 describe('tests outside test/unit/ and test/support/', () => {
-  it('import nothing from src/read/, src/store/ or src/transfer/, so that this code can be replaced under them', () => {
-    const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
+  const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
+  const importing = (path: RegExp): string[] => files.filter(file => path.test(readFileSync(join(TEST, file), 'utf8')))
+
+  it('are specs that import nothing from src/read/, src/store/, src/transfer/ or src/cluster/, so that this code can be replaced under them', () => {
     expect(files.length).to.be.greaterThan(100)
-    expect(files.filter(file => /\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//.test(readFileSync(join(TEST, file), 'utf8')))).to.deep.equal([])
+    expect(importing(/\.\.\/src\/(read|store|transfer|cluster)\//).filter(file => file.endsWith('.spec.ts'))).to.deep.equal([])
+  })
+
+  it('or programs, such as the fuzzers, that import only the formats and pure rules in their subfolders', () => {
+    expect(importing(/\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//)).to.deep.equal([])
   })
 })
 

@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { LEASE } from '../../src/util/constants.js'
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -12,7 +11,7 @@ const MOMENT = 100
 interface Story { cluster: CalmCluster, owner: SimNode, third: SimNode, going: SimNode, key: string }
 
 /** The member that will go has a copy of `key`. */
-async function start (timing = TIMINGS.lan): Promise<Story> {
+async function start (timing?: 'wan'): Promise<Story> {
   const cluster = new CalmCluster(1, {}, undefined, false, undefined, false, timing)
   const [owner, third, going] = cluster.nodes
   cluster.start(owner, third, going)
@@ -60,7 +59,7 @@ describe('a removal', () => {
   })
 
   it('does not wait out the lease of a former member whose address has vanished behind a firewall, with wan timing', async () => {
-    const story = await start(TIMINGS.wan)
+    const story = await start('wan')
     const { cluster, owner, third, going, key } = story
     owner.network.separate(owner.id, going.id, 'refuses')
     owner.transport.connectionTo(going.id)?.abort()

@@ -3,9 +3,8 @@
 import { expect } from 'chai'
 import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
 import { ConnectionLostError } from '../../src/api/errors.js'
-import { MemberStates } from '../../src/cluster/membership/member-states.js'
-import { patch } from '../support/patch.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
+import { loseRecordsOf } from '../support/sim/lost-messages.js'
 import { rejection } from '../support/thrown.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
@@ -94,7 +93,7 @@ describe('a store keeps its values when a function wakes', () => {
     first.freeze()
     await cluster.run(2 * SETTLED)
     // the news that it lives is late
-    const restore = patch(MemberStates, 'applyOwn', applyOwn => function (this: MemberStates, record) { return record.id !== first.id && applyOwn.call(this, record) })
+    const restore = loseRecordsOf(first)
     first.thaw('timers first')
     await cluster.done(first.group.get('new')).then(() => cluster.run(100)).finally(restore)
     const { lapses } = store.core.coherence.fence

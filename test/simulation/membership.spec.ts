@@ -1,7 +1,6 @@
 import { expect } from 'chai'
-import { measureCrashes, measureNews, measureWrongs } from '../support/membership-sim/measure.js'
+import { DEFAULT_TIMING, measureCrashes, measureNews, measureWrongs } from '../support/membership-sim/measure.js'
 import { simulate } from '../support/membership-sim/simulate.js'
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
 
 /** SEED=n replays one run, SEEDS=n makes so many. */
 const ONE = process.env['SEED'] === undefined ? undefined : Number(process.env['SEED'])
@@ -36,7 +35,7 @@ describe('members in virtual time, with everything that befalls them', () => {
 })
 
 describe('members look after each other alike at every size', () => {
-  const timing = TIMINGS.lan
+  const timing = DEFAULT_TIMING
   const mean = (all: readonly number[]): number => all.reduce((sum, each) => sum + each, 0) / all.length
   const init = (size: number): Parameters<typeof measureCrashes>[0] => ({ size, seed: ONE ?? 1, timing })
 

@@ -1,6 +1,8 @@
-// Breaks the streams between two members at a chosen point of an exchange.
+// Loses chosen messages between members.
 
 import { ConnectionLostError } from '../../../src/api/errors.js'
+import { MemberStates } from '../../../src/cluster/membership/member-states.js'
+import { patch } from '../patch.js'
 import type { SimNode } from './sim-node.js'
 
 /** How many messages of each kind are still to be lost. */
@@ -35,4 +37,9 @@ export function loseClaimMessages (owner: SimNode, claimant: SimNode, losses: Pa
   }
   claims.settle = (id, holder, made) => !lose('results', holder) && settle(id, holder, made)
   return left
+}
+
+/** Makes every member ignore the records that `node` sends about itself. @returns what undoes it */
+export function loseRecordsOf (node: SimNode): () => void {
+  return patch(MemberStates, 'applyOwn', applyOwn => function (this: MemberStates, record) { return record.id !== node.id && applyOwn.call(this, record) })
 }
