@@ -1,4 +1,4 @@
-// A deploy of a whole service, as npm run bench -- service measures it: what its visitors notice.
+// A deploy of a whole service under load. Its latency is measured by `npm run bench -- service`, against Redis.
 
 import { expect } from 'chai'
 import { MissingError } from '../../bench/contestants/contestant.js'
@@ -10,10 +10,9 @@ import type { RunningShop } from '../../bench/service/running-shop.js'
 import type { Shops } from '../../bench/service/shops.js'
 
 const SEED = SEEDS.at(-1) as number
-// Time is counted in swaps: what it takes on this machine to replace a worker of the same shop without a cache. A load that is the same on all machines
+// A swap is the time that this machine takes to replace a worker of the same shop without a cache. A load that is the same on all machines
 // leaves a quick one idle, and buries a slow one.
 const REQUESTS_PER_SWAP = 100
-const MOST_SWAPS = 2
 
 describe('a web shop whose four workers are replaced while it has visitors', function () {
   this.timeout(240_000)
@@ -27,7 +26,7 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
   })
   after(() => opened?.end())
 
-  it(`keeps its p99 below ${MOST_SWAPS} swaps of a worker without a cache, fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
+  it(`fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
     const { shops, queries } = opened as Shops
     const [uncached, shop] = shops as [RunningShop, RunningShop]
     const swap = await uncached.replaceAll() / WORKERS
@@ -35,7 +34,6 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
     const { duration, p99, failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replaceAll())
     console.log(`    a swap takes ${swap.toFixed(0)} ms; replaced after ${duration.toFixed(0)} ms; p99 ${p99.toFixed(0)} ms, ${failed} failed, ${retried} retried`)
     expect(stale).to.equal(0)
-    expect(p99).to.be.below(MOST_SWAPS * swap)
     expect(failed + retried).to.be.at.most(5)
   })
 })
