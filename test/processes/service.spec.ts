@@ -1,4 +1,4 @@
-// A deploy of a whole service under load. Its latency is measured by `npm run bench -- service`, against Redis.
+// A deploy of a whole service, as npm run bench -- service measures it: what its visitors notice.
 
 import { expect } from 'chai'
 import { MissingError } from '../../bench/contestants/contestant.js'
@@ -10,9 +10,10 @@ import type { RunningShop } from '../../bench/service/running-shop.js'
 import type { Shops } from '../../bench/service/shops.js'
 
 const SEED = SEEDS.at(-1) as number
-// A swap is the time that this machine takes to replace a worker of the same shop without a cache. A load that is the same on all machines
+// Time is counted in swaps: what it takes on this machine to replace a worker of the same shop without a cache. A load that is the same on all machines
 // leaves a quick one idle, and buries a slow one.
 const REQUESTS_PER_SWAP = 100
+const MOST_SWAPS = 2
 
 describe('a web shop whose four workers are replaced while it has visitors', function () {
   this.timeout(240_000)
@@ -26,7 +27,7 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
   })
   after(() => opened?.end())
 
-  it(`fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
+  it(`keeps its p99 below ${MOST_SWAPS} swaps of a worker without a cache, fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
     const { shops, queries } = opened as Shops
     const [uncached, shop] = shops as [RunningShop, RunningShop]
     const swap = await uncached.replaceAll() / WORKERS
@@ -35,5 +36,6 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
     console.log(`    a swap takes ${swap.toFixed(0)} ms; replaced after ${duration.toFixed(0)} ms; p99 ${p99.toFixed(0)} ms, ${failed} failed, ${retried} retried`)
     expect(stale).to.equal(0)
     expect(failed + retried).to.be.at.most(5)
+    expect(p99).to.be.below(MOST_SWAPS * swap)
   })
 })
