@@ -23,8 +23,8 @@ const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encodi
 
 const SETS = {
   quick: () => {
-    // The number of seeds for each random simulation. .ci/run asks for more.
-    process.env.SEEDS ??= '20'
+    // the number of seeds for each simulation
+    process.env.SEEDS ??= '60'
     mocha(QUICK, WITHOUT_LONG)
   },
   gate: () => {
