@@ -104,12 +104,12 @@ describe('tests outside test/unit/ and test/support/', () => {
   const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
   const importing = (path: RegExp): string[] => files.filter(file => path.test(readFileSync(join(TEST, file), 'utf8')))
 
-  it('are specs that import nothing from src/read/, src/store/, src/transfer/ or src/cluster/, so that this code can be replaced under them', () => {
+  it('import nothing from src/read/, src/store/, src/transfer/ or src/cluster/ if they are specs, so that this code can be replaced under them', () => {
     expect(files.length).to.be.greaterThan(100)
     expect(importing(/\.\.\/src\/(read|store|transfer|cluster)\//).filter(file => file.endsWith('.spec.ts'))).to.deep.equal([])
   })
 
-  it('or programs, such as the fuzzers, that import only the formats and pure rules in their subfolders', () => {
+  it('import only the formats and pure rules of those folders if they are programs, such as the fuzzers', () => {
     expect(importing(/\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//)).to.deep.equal([])
   })
 })
